@@ -22,7 +22,7 @@ it.each([
 it.each([
   { seed: 194, fault: 'a member misses that both its neighbours on the ring have changed' },
   { seed: 385, fault: 'a leader has a new extension word from a heartbeat before the update comes' },
-])('the changes stay within their time when $fault', async ({ seed }) => {
+])('the changes stay within their limits when $fault', async ({ seed }) => {
   expect((await runChangeTrial(seed)).problem).toBeUndefined();
 });
 
@@ -192,6 +192,15 @@ it('an update from another zone is announced only by the two relays that get it 
   void sim.cluster('paris-4').setTags({ value: '1' });
   sim.run(1000);
   expect(rome.map(({ engine }, i) => engine.stats.urgentPackets - before[i]).filter(Boolean)).toEqual([19, 19]);
+});
+
+it('a voter in another zone is not asked again while its answer is on its way', () => {
+  const { sim } = zonedCluster({ sizes: [5, 15], lineMs: 30, seed: 3, history: 0 });
+  sim.run(10_000);
+  const rome = sim.up.filter(({ name }) => name.startsWith('rome'));
+  sim.crash('paris-4');
+  sim.run(2000);
+  expect(rome.map(({ engine }) => engine.stats.relaysAsked)).toEqual(rome.map(() => 1));
 });
 
 it('a newcomer whose address is being validated does not lose its next update', () => {

@@ -3,7 +3,7 @@ import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { Ping, type PingPort } from './ping.ts';
-import { SIZE_KEPT_MS, vetoMs, voteLateMs } from './timing.ts';
+import { isInFlight, SIZE_KEPT_MS, vetoMs, voteLateMs } from './timing.ts';
 
 /**
  * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
@@ -14,6 +14,8 @@ const LEAD = 16;
 const POLLED_MAX = 64;
 const SPARE_VOTERS = 6;
 const ATTEMPTS = 3;
+
+type Voters = readonly number[];
 
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
@@ -63,7 +65,7 @@ export class MajorityPoll {
   readonly #port: PingPort;
   readonly #accused: number;
   readonly #hasCrashed: boolean;
-  readonly #voters: readonly number[];
+  readonly #voters: Voters;
   readonly #half: number;
   /** Failed members have their share of the sample, as members that do not answer. */
   readonly #weight: number;
@@ -77,14 +79,7 @@ export class MajorityPoll {
   #awaitedMs = LONG_AGO_MS;
   #vetoEndMs: number | undefined;
 
-  constructor(
-    port: PingPort,
-    accused: number,
-    hasCrashed: boolean,
-    voters: readonly number[],
-    size: number,
-    isThorough: boolean,
-  ) {
+  constructor(port: PingPort, accused: number, hasCrashed: boolean, voters: Voters, size: number, isThorough: boolean) {
     this.#isThorough = isThorough;
     this.#port = port;
     this.#accused = accused;
@@ -122,7 +117,7 @@ export class MajorityPoll {
    * waits while answers still trickle in, and before the first answer it only repeats a few questions.
    */
   send(): void {
-    const { config, members, timers } = this.#port.context;
+    const { config, members, scope, timers } = this.#port.context;
     if (this.witness !== undefined || this.isWon || timers.nowMs < this.#awaitedMs) return;
     const asked = this.#asked.length;
     const isUnanswered = asked > 0 && asked === this.#silent.size;
@@ -136,7 +131,8 @@ export class MajorityPoll {
       this.#silent.set(voter, ping);
     }
     for (const [voter, ping] of [...this.#silent].slice(0, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
-      if (!members.hasAddress(voter)) continue;
+      if (!members.hasAddress(voter) || (!scope.has(voter) && isInFlight(config, timers.nowMs - ping.startMs)))
+        continue;
       if (this.#hasCrashed) ping.sendAlone();
       else ping.viaRelay(voter, true);
     }

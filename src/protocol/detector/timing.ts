@@ -53,6 +53,9 @@ export const reminderMs = (config: Config): number => Math.ceil(witnessedMs(conf
 /** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
 export const vetoMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
+/** True while the vote of a member of another zone may still be on its way, so that it is not asked again. */
+export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
+
 /** How long further votes are awaited after one that took this long. Not positive for one that was on time. */
 export const voteLateMs = (config: Config, tookMs: number): number =>
   Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);
