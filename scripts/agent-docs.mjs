@@ -10,13 +10,11 @@ import { fence, Terminals } from './terminals.mjs';
 const PAGE = 'docs/agent.md';
 
 /**
- * One row for each setting that SIGHUP reloads, or whose flag does not follow from its name. `table` is the module
+ * One row for each setting. `--help` describes those with a flag. `table` is the module
  * src/agent/settings/table.ts.
  */
 export function settingsTable({ allSettings, flagOf }) {
-  const isUsual = (name) => flagOf(name)?.replaceAll('-', '') === name.toLowerCase();
-  const settings = allSettings().filter(([name, { isLive }]) => isLive || !isUsual(name));
-  const rows = settings.map(([name, { help, isLive, isFileOnly }]) => {
+  const rows = allSettings().map(([name, { help, isLive, isFileOnly }]) => {
     const flag =
       flagOf(name) === undefined ? `none${isFileOnly ? ', files only' : ''}: ${help}` : `\`${flagOf(name)}\``;
     return `| \`${name}\`${isLive ? ' ⟳' : ''} | ${flag} |`;
