@@ -49,18 +49,16 @@ export class Lan {
     const edge = await this.#namespace();
     // A host that comes back keeps its MAC address, so that the neighbour caches of the others stay valid.
     const mac = `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`;
-    await this.#hub.run(
-      `ip link add host${number} type veth peer name eth0 address ${mac} netns ${edge.pid}
-       ip link set host${number} master br0 up`,
-    );
+    await this.#hub.run(`ip link add host${number} type veth peer name eth0 address ${mac} netns ${edge.pid}`);
     await edge.run(
       `${ipv4 ? `ip address add ${this.ipOf(number, 4)}/24 dev eth0` : ''}
        ${ipv6 ? `ip address add ${this.ipOf(number, 6)}/64 dev eth0 nodad` : ''}
        ip link set eth0 up`,
     );
-    if (!isBehindNat) return { inside: edge, edge, number, mappedAddress: undefined };
-    const mappedAddress = `${this.ipOf(number)}:${MAPPED_PORT}`;
-    return { inside: await this.#containerOf(edge), edge, number, mappedAddress };
+    const inside = isBehindNat ? await this.#containerOf(edge) : edge;
+    // Last, because conntrack keeps a flow untranslated for good if its first packet comes before the NAT rules.
+    await this.#hub.run(`ip link set host${number} master br0 up`);
+    return { inside, edge, number, mappedAddress: isBehindNat ? `${this.ipOf(number)}:${MAPPED_PORT}` : undefined };
   }
 
   /** Unplugs a host: its address no longer answers at all. */
