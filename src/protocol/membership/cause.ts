@@ -18,7 +18,7 @@ export const SOURCE = {
    * sources.
    */
   bulk: 4,
-  /** The cluster that we join alone. Its members are new only to us, so they are no sign of a join burst. */
+  /** The cluster that we join alone. Its members are new only to us, so they begin no join burst. */
   firstJoin: 5,
 } as const;
 

@@ -12,6 +12,7 @@ import { JOINS, slotsOfRun, UPDATES } from '../table/change-runs.ts';
 import { ChangeView } from '../table/change-view.ts';
 import { addPacket } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import { hasGoneMembers, listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
@@ -364,8 +365,10 @@ export class Membership {
     return slots.length;
   }
 
+  /** In a join burst the members of our first list count too, so that we repair if the seed dies. */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
-    if (source !== SOURCE.firstJoin) this.#urgent.noteJoins(nowMs, count);
+    if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
+      this.#urgent.noteJoins(nowMs, count);
   }
 
   /** Acts on a run of new metadata. Returns false when each needs handling of its own. */
