@@ -20,7 +20,7 @@ test('the datacenters of Consul are the zones of the cluster, and one without a 
   // Both are relays, and measure the line. It lags until a comparison after the join has found equal lists.
   const network = await vi.waitFor(async () => {
     const metrics = (await ask(server, '/metrics')).text;
-    expect(metrics).toMatch(/hearsay_zone_round_trip_seconds\{zone="south"\} \d/);
+    expect(metrics).toMatch(/hearsay_zone_round_trip_seconds\{zone="south"\} 0/);
     expect(metrics).toContain('hearsay_zone_reachable{zone="south"} 1\n');
     expect(metrics).toContain('hearsay_zone_lag_seconds{zone="south"} 0\n');
     expect(metrics).toMatch(/hearsay_zone_sent_bytes_total\{zone="south"\} [1-9]/);
