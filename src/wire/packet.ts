@@ -44,7 +44,7 @@ export interface SealOptions {
   readonly skipStructs?: typeof skipStructs;
 }
 
-const CRC_HEADER_BYTES = 5;
+export const CRC_HEADER_BYTES = 5;
 /**
  * These messages are never compressed. Only those with long names would get shorter, by a few bytes, and
  * trying costs more than the rest of a probe.

@@ -92,19 +92,16 @@ export class Dissemination {
   }
 
   /** Announces a member that we have heard from, with everything that we know about it. */
-  announceMember(slot: number): void {
+  announceMember(slot: number, route: number = ROUTE.gossip): void {
     const { kernels, members } = this.#context;
     const start = this.#queue.open();
-    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, ROUTE.gossip);
+    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
   }
 
   /** Passes on what we know about a member, if we lead a slice. */
   relayToSlice(slot: number): void {
-    const { kernels, members } = this.#context;
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
-    if ((route & ROUTE.slice) === 0) return;
-    const start = this.#queue.open();
-    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
+    if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { MESSAGE } from '../../wire/constants.ts';
+import { CRC_HEADER_BYTES } from '../../wire/packet.ts';
 import type { Simulation } from '../simulation.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
@@ -63,11 +64,10 @@ const ZONE_DELAY_MS = 30;
 const FIRST_BYSTANDER = 8;
 
 const PROBES: readonly unknown[] = [MESSAGE.ping, MESSAGE.indirectPing, MESSAGE.ack, MESSAGE.nack];
-const CRC_BYTES = 5;
 
 /** True for a heartbeat or a message of a probe on which no update rides. */
 const isBareProbe = (packet: Uint8Array): boolean =>
-  PROBES.includes(packet[packet[0] === MESSAGE.hasCrc ? CRC_BYTES : 0]);
+  PROBES.includes(packet[packet[0] === MESSAGE.hasCrc ? CRC_HEADER_BYTES : 0]);
 
 function draw(seed: number): ChangeSetting {
   const random = new Prng(seed ^ 0x63_68_61_6e);
