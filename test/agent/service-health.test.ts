@@ -40,12 +40,14 @@ test('a service is down while its only check fails, and each change of the check
 });
 
 test('the end of a drain is not told as a check that passes', async () => {
-  const { cluster, checks, until, register } = await start();
+  const { cluster, health, checks, until, register } = await start();
+  // A read compares the changes at once. The timer that does so otherwise runs in real time.
+  const untilTold = (count) => until(() => health.of('mail') !== undefined && checks.length === count);
   await register('n1');
   await cluster.admin.drain('n1');
-  await until(() => checks.length === 1);
+  await untilTold(1);
   await cluster.admin.drain('n1', { undo: true });
-  await until(() => checks.length === 2);
+  await untilTold(2);
   expect(checks).toEqual(['n1 draining', 'n1 undrained']);
 });
 
