@@ -256,7 +256,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     onRefuted: (nowMs) => {
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);
-      // A cut leaves us with the worst health score, at which probes of a silent successor are seconds apart.
+      // A cut leaves us with the worst health score, at which the ring waits seconds for a heartbeat. The cut is over,
+      // so only this refutation counts.
+      context.awareness.apply(1 - context.awareness.score);
       ring.watchAt(nowMs);
     },
   };

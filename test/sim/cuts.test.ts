@@ -25,6 +25,14 @@ it('a member that has declared a single other one dead while it was cut off find
   expect((await runCutTrial(181)).problem).toBeUndefined();
 });
 
+it('an unconfirmed dead declaration does not replace the confirmed one that an accuser is about to send', async () => {
+  expect((await runCutTrial(844)).problem).toBeUndefined();
+});
+
+it('the health score from a cut does not delay the detection of a death just after it', async () => {
+  expect((await runCutTrial(927)).problem).toBeUndefined();
+});
+
 it.each([10, 28])('a member that is back from a cut declares none of its suspects dead (seed %i)', async (seed) => {
   const events: string[][] = [];
   const cut = { ...PLAIN, members: 12, share: 0, cutMs: 6000 };

@@ -97,10 +97,11 @@ export class Accusations implements AccusationScreen {
 
   #needsCheck(slot: number, isFromMember: boolean): boolean {
     const { members } = this.#context;
+    const { suspicions } = this.#membership;
     if (record.kind === MESSAGE.suspect && !policyOf(this.#context, slot).checksFirst) return false;
     const accuser = members.find(record.from);
     const isOfMemberlist = isFromMember && members.ext(accuser < 0 ? slot : accuser) === 0;
-    return !isOfMemberlist && this.#membership.suspicions.get(slot)?.isChecked !== true;
+    return !isOfMemberlist && (suspicions.get(slot)?.isChecked !== true || suspicions.isWon(slot));
   }
 
   #check(slot: number, kind: number, from: Uint8Array, claim: AccusationKind, crashed = 0): void {
@@ -108,6 +109,8 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
+      // Our own declaration follows, and nobody will have to check it.
+      if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };
       this.#membership.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));

@@ -49,6 +49,10 @@ export class Suspicions implements SuspicionTimers {
     return this.#running[slot];
   }
 
+  isWon(slot: number): boolean {
+    return this.#polls.get(slot)?.isWon === true;
+  }
+
   /** The probe of a member of the ring has failed. The suspicion takes over its poll, or starts one. */
   accuse(nowMs: number, { slot, incarnation }: Ping, isWitnessed: boolean, poll: MajorityPoll | undefined): void {
     if (!isWitnessed) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);

@@ -5,6 +5,8 @@ import type { Suspicion } from '../table/suspicion.ts';
 /** What the member table needs of the failure detector: a timer for each suspect. */
 export interface SuspicionTimers {
   get(slot: number): Suspicion | undefined;
+  /** True when we have won the poll about a suspect, so that our dead declaration will be confirmed. */
+  isWon(slot: number): boolean;
   /** With `isWitnessed` only the suspect is notified, repeatedly. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void;
   /** Another member suspects the suspect too. Returns true when this counts, so that it should be passed on. */
