@@ -226,7 +226,7 @@ export const ROW = {
   incarnation: 8,
   status: 12, // u8
   flags: 13, // u8: ROW_FLAG
-  generation: 14, // u16, incremented when the row gets another member, or another life of its member
+  generation: 14, // u16, incremented when the row gets another member, or another process of its member
   statusSinceMs: 16, // f64: when the status last changed; -1 = never
   position: 24, // ringPosition() of the name
   ext: 28, // extension word; in a free row the link to the next one

@@ -3,6 +3,7 @@ import { concatBytes } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, START_BIT } from '../../wire/constants.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
+import { CRC_HEADER_BYTES } from '../../wire/packet.ts';
 import { encodeRumor, type Rumor, rumorPrefixBytes } from '../../wire/rumor.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../../wire/sender-tag.ts';
 import { STREAM_LIMITS } from '../../wire/stream-limits.ts';
@@ -11,8 +12,6 @@ import type { SendOptions } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { type Outbox, SEND } from './outbox.ts';
 import type { Streams } from './streams.ts';
-
-const CRC_HEADER_BYTES = 5;
 
 interface MailOptions extends SendOptions {
   /** Bytes of the payload that do not come from the program. */
