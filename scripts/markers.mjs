@@ -29,9 +29,11 @@ export function writeBetween(file, name, lines) {
     });
 }
 
-/** The measured commit, with "-dirty" when files were changed. */
+/** The measured commit, with "-dirty" when files other than pages were changed: an earlier run writes those. */
 export function commit() {
-  return execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim();
+  const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
+  const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
+  return git('describe', '--always') + (isDirty ? '-dirty' : '');
 }
 
 /** One line that says where figures come from: machine, Node, commit, day, command. */
