@@ -1,6 +1,4 @@
 // The adapters from the packed package. One file, so that the package is packed once.
-import { copyFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { describeFetch } from './fetch.ts';
 import { Project } from './project.ts';
@@ -34,7 +32,6 @@ describeSocketIo(project);
 describeSocketIoDifferential(project);
 
 test('a trace of OpenTelemetry continues at the owner of an actor, and in the calls that it makes', async () => {
-  copyFileSync(new URL('tracing.mjs', import.meta.url), join(project.path, 'tracing.mjs'));
   const program = project.start(process.execPath, ['tracing.mjs']);
   const path = 'carts.add caller > carts.add owner > stock.ask caller > stock.ask owner > query';
   expect([await program.exit, program.output]).toEqual([0, `first > ${path}\nsecond > ${path}\n`]);

@@ -1,4 +1,3 @@
-import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { POLL, type Project, type Remote, run } from './project.ts';
@@ -145,16 +144,12 @@ export function describeFetch(project: Project): void {
       expect(await Promise.all(answers)).toEqual(['localhost', 'localhost', 'localhost']);
     });
 
-    const copy = (file: string) => copyFileSync(new URL(file, import.meta.url), join(project.path, file));
-
     it('workers of node:cluster that share a port are replaced without a failed POST', async () => {
-      copy('shared-port.mjs');
       const program = project.start(process.execPath, ['shared-port.mjs'], { NODE_NO_WARNINGS: '1' });
       expect([await program.exit, program.output]).toEqual([0, '6 workers answered, 0 calls failed\n']);
     });
 
     it('retries a refused POST under Jest, which has its own globals', async () => {
-      copy('under-jest.cjs');
       const config = JSON.stringify({ testRegex: 'under-jest.cjs', transform: {}, cache: false, testTimeout: 30_000 });
       const jest = project.start(process.execPath, [project.require.resolve('jest/bin/jest'), '--config', config]);
       expect([await jest.exit, jest.output]).toEqual([0, expect.stringContaining('1 passed')]);

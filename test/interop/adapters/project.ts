@@ -10,6 +10,7 @@ import { stopChild } from '../children.ts';
 export const run = promisify(execFile);
 export const POLL = { timeout: 30_000, interval: 20 };
 export const MAJORS = [20, 22, 24] as const;
+const PROGRAMS = ['remote.mjs', 'shared-port.mjs', 'tracing.mjs', 'under-jest.cjs'];
 
 // biome-ignore lint/suspicious/noExplicitAny: Socket.IO and grpc-js are not installed where this is compiled.
 export type Untyped = any;
@@ -33,6 +34,8 @@ export class Project {
     await run('tar', ['-xzf', pack(this.path), '-C', installed, '--strip-components=1']);
     writeFileSync(join(this.path, 'package.json'), JSON.stringify({ private: true, type: 'module' }));
     copyFileSync(join(installed, 'examples/grpc/resolver.ts'), join(this.path, 'resolver.ts'));
+    // Copied once: a process that started during a later copy would load an empty file.
+    for (const file of PROGRAMS) copyFileSync(new URL(file, import.meta.url), join(this.path, file));
     for (const major of MAJORS) this.nodes.push(await nodeOf(major));
   }
 
@@ -64,11 +67,9 @@ export class Project {
 
   /** Starts a process that runs the functions that `call` sends it. They get an object to keep state in. */
   remote(node: string, env: object = {}) {
-    copyFileSync(new URL('remote.mjs', import.meta.url), join(this.path, 'remote.mjs'));
     const program = this.start(node, ['remote.mjs'], env);
     const waiting = new Map<number, (answer: { value?: unknown; error?: string }) => void>();
     program.child.on('message', (answer: { id: number }) => waiting.get(answer.id)?.(answer as never));
-    // compiled.
     void program.exit.then((code) => {
       for (const settle of waiting.values())
         settle({ error: `the process has exited with ${code}\n${program.output}` });
