@@ -381,7 +381,10 @@ function runSuite({ suite, wrapper }) {
   const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
   const [command, ...before] = [...wrapper, process.execPath];
-  const { status } = run(command, [...before, vitest, ...args, ...reporters], { env });
+  // The JSON report lacks unhandled errors, and those of the hooks of a describe(). vitest writes them to stderr.
+  const output = { stdio: ['inherit', 'inherit', 'pipe'], encoding: 'utf8', maxBuffer: Infinity };
+  const { status, stderr } = run(command, [...before, vitest, ...args, ...reporters], { env, ...output });
+  process.stderr.write(stderr);
   const tests = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).testResults : [];
   const failure = (scenario, why) => ({ peer: suite, scenario, result: 'failed', seconds: 0, why });
   const rows = [];
@@ -394,7 +397,7 @@ function runSuite({ suite, wrapper }) {
       rows.push(failure(`${relative(root, name)}: ${message.split('\n')[0]}`, message));
   }
   if (status !== 0 && !rows.some((row) => row.result === 'failed'))
-    rows.push(failure('the suite itself', tests.map(({ message }) => message).join('\n')));
+    rows.push(failure('the suite itself', stderr.replace(/^.*?(?=⎯)/s, '')));
   return rows;
 }
 
