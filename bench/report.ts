@@ -1,5 +1,5 @@
-import { execFileSync } from 'node:child_process';
 import { availableParallelism, cpus, loadavg } from 'node:os';
+import { commit } from '../scripts/markers.mjs';
 import { nanos, showRatio } from '../src/bench/format.ts';
 import type { CaseResult, Timing } from '../src/bench/harness.ts';
 
@@ -30,17 +30,6 @@ export function environment(command: string): Environment {
     date: new Date().toISOString().slice(0, 10),
     command,
   };
-}
-
-function commit(): string {
-  const git = (...args: string[]) =>
-    execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
-  try {
-    const dirty = git('status', '--porcelain', '--', 'src', 'native').trim() === '' ? '' : ' with changes';
-    return git('rev-parse', '--short', 'HEAD').trim() + dirty;
-  } catch {
-    return 'unknown';
-  }
 }
 
 /** The results as Markdown, one table per suite. */

@@ -31,9 +31,14 @@ export function writeBetween(file, name, lines) {
 
 /** The measured commit, with "-dirty" when files other than pages were changed: an earlier run writes those. */
 export function commit() {
-  const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
-  const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
-  return git('describe', '--always') + (isDirty ? '-dirty' : '');
+  const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim();
+  try {
+    const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
+    return git('describe', '--always') + (isDirty ? '-dirty' : '');
+  } catch {
+    // A source archive has no history.
+    return 'unknown';
+  }
 }
 
 /** One line that says where figures come from: machine, Node, commit, day, command. */
