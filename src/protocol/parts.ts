@@ -254,11 +254,11 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
+      // A cut leaves the worst health score, at which the ring waits seconds for a heartbeat. The cut is over, so on the
+      // ring only this refutation counts.
+      context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);
-      // A cut leaves us with the worst health score, at which the ring waits seconds for a heartbeat. The cut is over,
-      // so only this refutation counts.
-      context.awareness.apply(1 - context.awareness.score);
       ring.watchAt(nowMs);
     },
   };

@@ -445,7 +445,6 @@ export class Membership {
         // This is our own update that comes back. An answer would now overtake it.
         if (this.#isReturning) break;
         stats.refutations++;
-        this.#context.awareness.apply(1);
         this.#watcher.onRefuted(nowMs);
         updates.announceSelf(urgency);
         this.#events.onRevised(slot);
