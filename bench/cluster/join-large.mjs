@@ -13,7 +13,7 @@
 // comes from monitorEventLoopDelay with a resolution of 1 ms, so an idle loop shows 1.1. The CPU time of
 // single turns does not contain the time in which the thread waited for a processor. p99 shows how often the
 // loop is blocked, max shows the longest block. The time of the crowd is not measured.
-import { execFileSync, fork } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createSocket } from 'node:dgram';
 import { writeFileSync } from 'node:fs';
@@ -24,6 +24,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BroadcastChannel } from 'node:worker_threads';
 import { CHANNEL, LoopMonitor } from './loop-delay.mjs';
+import { commit } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -171,7 +172,6 @@ async function main() {
   const crowdProcess = fork(script, ['--role', 'crowd', ...common]);
   crowdProcess.on('exit', (code) => code && process.exit(code));
   const [{ address, plainBytes, wireBytes }] = await once(crowdProcess, 'message');
-  const commit = execFileSync('git', ['describe', '--always', '--dirty'], { encoding: 'utf8', cwd: fileURLToPath(new URL('.', import.meta.url)) }).trim();
   const load = loadavg()[0];
   const rows = [];
   for (const backend of values.backend.split(',')) {
@@ -182,7 +182,7 @@ async function main() {
     }
   }
   crowdProcess.kill();
-  const machine = `${cpus()[0].model} x ${cpus().length}, load ${load.toFixed(1)}, Node ${process.version}, ${commit}`;
+  const machine = `${cpus()[0].model} x ${cpus().length}, load ${load.toFixed(1)}, Node ${process.version}, ${commit()}`;
   print(machine, plainBytes, wireBytes, rows);
   if (values.json) writeFileSync(values.json, `${JSON.stringify({ machine, nodes, plainBytes, wireBytes, rows }, null, 2)}\n`);
 }
