@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { holdingsOf } from '../../src/agent/view/shard-words.ts';
-import { because, declarer } from '../../src/dashboard/parts/because.ts';
+import { because, reporter } from '../../src/dashboard/parts/because.ts';
 import { segmentsOf } from '../../src/dashboard/parts/segments.ts';
 import { describeMember, describeState } from '../../src/dashboard/parts/words.ts';
 import { joined } from '../helpers/simulations.ts';
@@ -50,7 +50,7 @@ test.each([true, false])('the reason of a death says whether it was a crash: %s'
   sim.crash('n3', { closeSockets });
   sim.run(5000);
   const all = (await Promise.all(['n0', 'n1', 'n2'].map((name) => sim.cluster(name).admin.suspicions()))).flat();
-  const seen = all.filter((one) => declarer(one) === undefined);
+  const seen = all.filter((one) => reporter(one) === undefined);
   expect(new Set(seen.map(({ hasCrashed }) => hasCrashed === true))).toEqual(new Set([closeSockets]));
   for (const one of seen) expect(because(one, 0)).toMatch(closeSockets ? /has crashed/ : /got no answer/);
 });

@@ -127,6 +127,30 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
     expect(await redPixels(page)).toBe(before);
   });
 
+  test('a death that a repair brought is traced to its declarer, which is asked until it answers', async () => {
+    const page = await open(300, 'members');
+    const all = serverOf(300).cluster.suspicions(Date.now());
+    const { id, name, startedAt } = all.find(({ outcome }) => outcome === 'failed');
+    const heard = (by) => {
+      const steps = [{ afterMs: 0, kind: 'failed', by, leftMs: 0 }];
+      return { id, name, startedAt, longestMs: 0, shortestMs: 0, outcome: 'failed', steps };
+    };
+    const answers = { repairer: heard('watcher'), watcher: null };
+    await page.route('**/suspicions', (route) => route.fulfill({ json: [heard('repairer')] }));
+    await page.route('**/suspicions/*', (route) => {
+      const at = new URL(route.request().url()).searchParams.get('at');
+      return route.fulfill({ contentType: 'application/json', body: JSON.stringify(answers[at]) });
+    });
+    await page.getByRole('navigation').getByRole('link', { name: 'failures' }).click();
+    await page.getByText('watcher does not answer, or has no record of the suspicion.').waitFor();
+    expect(await page.locator('.why').textContent()).not.toMatch(/(repairer|watcher) declared|Declared dead by/);
+
+    const steps = [{ afterMs: 0, kind: 'unanswered', by: 'watcher', leftMs: 140 }, ...heard('watcher').steps];
+    answers.watcher = { ...heard('watcher'), hasCrashed: true, steps };
+    await page.getByText(`The process of ${name} has crashed: watcher saw its connection close`).waitFor();
+    expect(await page.getByText('This is what').allTextContents()).toEqual(['This is what watcher saw.']);
+  });
+
   test('the keyboard leads through the views and to the members that are not alive', async () => {
     const page = await open(300, 'members');
     await page.locator('.cells').waitFor();

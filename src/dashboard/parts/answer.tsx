@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { ask } from '../state/agent.ts';
 import { errorMessage } from '../text.ts';
 
-const RETRY_MS = 5000;
+export const RETRY_MS = 5000;
 
 /** What the agent answered last, and why it did not answer the last request. */
 export interface Answer<T> {

@@ -8,8 +8,11 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
   return steps.filter(({ kind }) => kinds.includes(kind)).map(({ by }) => by);
 }
 
-/** The member that declared it dead, when this one has seen nothing of the suspicion. */
-export function declarer(suspicion: Suspicion): string | undefined {
+/**
+ * The member that reported the death, when this one has seen nothing of the suspicion. It need not be the declarer: a
+ * repair names its sender.
+ */
+export function reporter(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
@@ -26,7 +29,7 @@ export function because(suspicion: Suspicion, now: number): string {
   const [first = ''] = who;
   const end = steps.at(-1);
   if (who.length === 0) {
-    return `${end?.by || 'Another member'} declared ${name} dead. This member heard of that before it suspected anything.`;
+    return `${end?.by || 'Another member'} reported ${name} dead. This member heard of that before it suspected anything.`;
   }
   const start = `${who.length === 1 ? first || 'A member' : many(who.length, 'member')} probed ${name} repeatedly and got no answer`;
   const after = span(end?.afterMs ?? 0);

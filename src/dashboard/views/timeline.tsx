@@ -1,6 +1,6 @@
 import type { Suspicion, SuspicionStep } from '../../agent/view/messages.ts';
-import { useAnswer } from '../parts/answer.tsx';
-import { because, declarer, isCrash } from '../parts/because.ts';
+import { RETRY_MS, useAnswer } from '../parts/answer.tsx';
+import { because, isCrash, reporter } from '../parts/because.ts';
 import { ticks } from '../parts/scale.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -22,29 +22,34 @@ interface TimelineProps {
   readonly timeline: Suspicion;
   readonly all: readonly Suspicion[];
   readonly width: number;
+  /** The members that were asked for `timeline`, in order. */
+  readonly asked?: readonly string[];
 }
 
-/** One suspicion. When another member has found the failure, that member is asked what it saw. */
-export function Timeline(props: TimelineProps) {
-  const by = declarer(props.timeline);
-  return by === undefined ? <TimelineText {...props} /> : <Hearsay {...props} by={by} />;
+/** One suspicion. A death that this member has only heard of is traced back to the member that declared it. */
+export function Timeline({ asked = [], ...props }: TimelineProps) {
+  const by = reporter(props.timeline);
+  if (by !== undefined && !asked.includes(by)) return <Hearsay {...props} asked={[...asked, by]} by={by} />;
+  return (
+    <>
+      <TimelineText {...props} />
+      {asked.length > 0 && <p class="small soft">This is what {asked.at(-1)} saw.</p>}
+    </>
+  );
 }
 
 function Hearsay({ by, ...props }: TimelineProps & { readonly by: string }) {
   const { id, name, startedAt } = props.timeline;
   const path = `suspicions/${encodeURIComponent(name)}?at=${encodeURIComponent(by)}`;
-  const { value } = useAnswer<Suspicion | null>(path, () => 0, startedAt);
+  const { value } = useAnswer<Suspicion | null>(path, (answer) => (answer ? 0 : RETRY_MS), startedAt);
   // Its latest suspicion may be another one than that which we heard of.
   const endedAt = value ? value.startedAt + (value.steps.at(-1)?.afterMs ?? 0) : 0;
-  const isSame = value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS;
+  if (value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS)
+    return <Timeline {...props} timeline={{ ...value, id, startedAt }} />;
   return (
     <>
-      <TimelineText {...props} timeline={value && isSame ? { ...value, id, startedAt } : props.timeline} />
-      {value !== undefined && (
-        <p class="small soft">
-          {isSame ? `This is what ${by} saw.` : `${by} was asked, and has no record of the suspicion.`}
-        </p>
-      )}
+      <TimelineText {...props} />
+      {value !== undefined && <p class="small soft">{by} does not answer, or has no record of the suspicion.</p>}
     </>
   );
 }
@@ -126,7 +131,7 @@ function Silence({ timeline, width }: { readonly timeline: Suspicion; readonly w
           <li key={`${step.afterMs}${step.kind}${step.by}`}>
             <span class="soft">{isFast ? `${step.afterMs} ms` : `${(step.afterMs / 1000).toFixed(1)} s`}</span>
             <span>
-              <Step step={step} />
+              <Step step={step} isHearsay={reporter(timeline) !== undefined} />
             </span>
           </li>
         ))}
@@ -135,7 +140,8 @@ function Silence({ timeline, width }: { readonly timeline: Suspicion; readonly w
   );
 }
 
-function Step({ step: { kind, by, leftMs } }: { readonly step: SuspicionStep }) {
+function Step({ step, isHearsay }: { readonly step: SuspicionStep; readonly isHearsay: boolean }) {
+  const { kind, by, leftMs } = step;
   const who = by || 'Another member';
   switch (kind) {
     case 'unanswered':
@@ -162,7 +168,7 @@ function Step({ step: { kind, by, leftMs } }: { readonly step: SuspicionStep }) 
     default:
       return (
         <>
-          <b class="bad">Declared dead</b>
+          <b class="bad">{isHearsay ? 'Reported dead' : 'Declared dead'}</b>
           {by ? ` by ${by}.` : '.'}
         </>
       );
