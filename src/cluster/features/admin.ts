@@ -180,9 +180,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * The latest suspicion of `suspect` as `member` saw it. If its only step is `failed`, that member has only
-   * heard of the death: ask the member in `by`, until you reach the declarer. undefined: that member remembers
-   * none, does not answer, or runs an older release.
+   * The latest suspicion of `suspect` as `member` saw it. If its only step is `failed`, ask that step's `by` next.
+   * undefined: the member remembers none, does not answer, or runs an older release.
    */
   async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
     const name = targetArgument('suspect', suspect);
