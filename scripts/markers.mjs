@@ -1,8 +1,9 @@
 // Commands write their measured figures into documents, between two markers: <!-- name:start --> and <!--
 // name:end -->.
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -32,13 +33,10 @@ export function writeBetween(file, name, lines) {
 /** The measured commit, with "-dirty" when files other than pages were changed: an earlier run writes those. */
 export function commit() {
   const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim();
-  try {
-    const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
-    return git('describe', '--always') + (isDirty ? '-dirty' : '');
-  } catch {
-    // A source archive has no history.
-    return 'unknown';
-  }
+  // A source archive has no history.
+  if (!existsSync(join(root, '.git'))) return 'unknown';
+  const isDirty = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
+  return git('describe', '--always') + (isDirty ? '-dirty' : '');
 }
 
 /** One line that says where figures come from: machine, Node, commit, day, command. */
