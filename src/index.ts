@@ -83,6 +83,8 @@ export type {
   CallHeaders,
   CallInterceptor,
   Drained,
+  FencedGain,
+  FencedOptions,
   HostLosses,
   InterceptedCall,
   MovingShard,

@@ -97,7 +97,7 @@ export class StoreClient {
       return await this.#limited(what, operation);
     } catch (error) {
       this.#port.warn('operation', `the store's ${what}() failed: ${errorMessage(error)}`, error);
-      this.health.probe();
+      void this.health.probe();
       throw error;
     }
   }

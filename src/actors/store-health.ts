@@ -14,7 +14,8 @@ export class StoreHealth {
   readonly #clock: ShardClock;
   readonly #operation: () => Promise<void>;
   #workedMs = Number.NEGATIVE_INFINITY;
-  #isProbing = false;
+  /** The outcome of the first probe of the present series. */
+  #firstProbe: Promise<boolean> | undefined;
 
   constructor(port: StorePort, clock: ShardClock, operation: () => Promise<void>) {
     this.#port = port;
@@ -22,30 +23,30 @@ export class StoreHealth {
     this.#operation = operation;
   }
 
-  /** True when the store has just worked. Otherwise it is probed. */
-  check(): boolean {
-    if (this.#clock.now() - this.#workedMs < VERIFIED_MS) return true;
-    this.probe();
-    return false;
+  /** Whether the store works. The asker waits for the probe, whose result may have expired when it asks again. */
+  check(): boolean | Promise<boolean> {
+    return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();
   }
 
-  /** Probes until the store works. */
-  probe(): void {
-    if (!this.#isProbing) void this.#probeUntilWorking();
+  /** Probes until the store works. Resolves with whether it did so at once. */
+  probe(): Promise<boolean> {
+    this.#firstProbe ??= new Promise((resolve) => void this.#probeUntilWorking(resolve));
+    return this.#firstProbe;
   }
 
-  async #probeUntilWorking(): Promise<void> {
-    this.#isProbing = true;
-    for (const beganMs = this.#clock.now(); this.#isProbing; ) {
+  async #probeUntilWorking(onOutcome: (hasWorked: boolean) => void): Promise<void> {
+    for (const beganMs = this.#clock.now(); ; await this.#port.pause(PROBE_PAUSE_MS)) {
       try {
         await this.#operation();
-        this.#isProbing = false;
+        break;
       } catch (error) {
+        onOutcome(false);
         if (this.#clock.now() - beganMs >= FAILING_MS) this.#port.setError(errorMessage(error));
-        await this.#port.pause(PROBE_PAUSE_MS);
       }
     }
+    this.#firstProbe = undefined;
     this.#workedMs = this.#clock.now();
     this.#port.setError(undefined);
+    onOutcome(true);
   }
 }

@@ -6,14 +6,14 @@ import { callLayer } from '../layers/call.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
-import type { CallInterceptor, ShardsOptions, SingletonOptions } from '../shards/types.ts';
+import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
-import { ATTACH, type Attachment, type ClusterSettings } from './bridge/attachment.ts';
+import { ATTACH, type Attachment, type ClusterSettings, CRASH } from './bridge/attachment.ts';
 import {
   type Bridge,
   layerCallerOf,
@@ -166,6 +166,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     cluster.#bridge = openBridge(cluster.#sink());
     cluster.#release();
     return cluster;
+  }
+
+  /** @internal Its simulated process has ended. */
+  [CRASH](): void {
+    this.#shards.abortAll();
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
@@ -430,7 +435,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** One shard that lives on the oldest host: a job or an object that the cluster has once. */
-  singleton<S>(name: string, options: SingletonOptions<S> = {}): Singleton {
+  singleton<S>(name: string, options: FencedOptions<S> = {}): Singleton {
     return this.#shards.singleton(name, options);
   }
 

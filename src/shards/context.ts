@@ -130,8 +130,9 @@ export class Context {
   }
 
   /** Asks a host for its status, and learns the hosts that it names. undefined without a reply. */
-  async statusOf(host: string, isBrief: boolean): Promise<StatusReply | undefined> {
-    const reply = await this.control(host, { what: 'status', digest: this.hosts.view.digest, isBrief }, isStatusReply);
+  async statusOf(host: string, kind: 'full' | 'brief' | 'ping'): Promise<StatusReply | undefined> {
+    const request = { digest: this.hosts.view.digest, isBrief: kind !== 'full', isPing: kind === 'ping' };
+    const reply = await this.control(host, { what: 'status', ...request }, isStatusReply);
     const fields = 'record' in reply ? reply.fields : undefined;
     this.hosts.learnAll(fields?.hosts ?? []);
     return fields;

@@ -2,12 +2,14 @@ import { ACTOR_HOOKS, type HostHooks, REDIRECT } from '../util/actor-hooks.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
+import { guardSignal } from './guard-signal.ts';
 import type { Host, View } from './hosts.ts';
 import { type Epoch, extend, type Lineage } from './lineage.ts';
 import { Losses } from './losses.ts';
 import { encodeResult, type ParsedCall, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
+import { fencingToken } from './presence.ts';
 import { encodeThrown, textOfThrown } from './remote-error.ts';
-import type { ShardConflict, ShardLoss, ShardPhase, SingletonOptions } from './types.ts';
+import type { FencedOptions, ShardConflict, ShardLoss, ShardPhase } from './types.ts';
 
 /** How long `gain`, `lose`, `merge` and `onLoss` may take, ms. */
 export const CALLBACK_MS = 10_000;
@@ -22,8 +24,16 @@ const FAILURES_MAX = 3;
 const JOB_WORKED_MS = 300_000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
-export type Callbacks = Pick<SingletonOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
-  Resolved<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
+export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
+  Resolved<Pick<FencedOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
+
+/** What copies need from their host. */
+export interface CopyPort {
+  /** Makes the host reevaluate a shard. */
+  onChange(id: number): void;
+  /** True while another host may have claimed the open shards. */
+  mayBeReplaced(): boolean;
+}
 
 /** Running calls that a closing shard waits for together. */
 class Batch {
@@ -101,17 +111,18 @@ export class Copies {
   /** Calls of `onLoss` that have not ended. A drain waits for them, because the process may exit after it. */
   pendingLosses = 0;
   readonly losses: Losses;
-  /** Makes the host reevaluate a shard. */
-  readonly onChange: (id: number) => void;
+  readonly onChange: CopyPort['onChange'];
   readonly #context: Context;
   readonly #callbacks: Callbacks;
+  readonly #mayBeReplaced: () => boolean;
   readonly #copies = new Map<number, Copy>();
   readonly #versions = new Map<number, number>();
 
-  constructor(context: Context, callbacks: Callbacks, onChange: (id: number) => void) {
+  constructor(context: Context, callbacks: Callbacks, { onChange, mayBeReplaced }: CopyPort) {
     this.#context = context;
     this.#callbacks = callbacks;
     this.onChange = onChange;
+    this.#mayBeReplaced = mayBeReplaced;
     this.losses = new Losses(context);
   }
 
@@ -240,9 +251,12 @@ export class Copies {
     };
     copy.phase = 'opening';
     copy.tenure = tenure;
+    // Actors hold their calls instead, and run nothing in the background.
+    if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
-      gained = gain({ id: copy.id, state: copy.state?.slice(), signal: abort.signal, abandon });
+      const token = fencingToken(copy.epoch);
+      gained = gain({ id: copy.id, state: copy.state?.slice(), signal: abort.signal, abandon, token });
       if (isJob) tenure.value = this.#watch(copy, gained, abort.signal, abandon);
       else tenure.value = await this.#within(CALLBACK_MS, gained);
     } catch (error) {
@@ -359,6 +373,11 @@ export class Copies {
     if (port.interceptors.isEmpty) return answer(value, { key, data, from, headers });
     const call = { side: 'owner', name, key, from, headers: { ...headers } } as const;
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
+  }
+
+  /** A simulated process has crashed, and its callbacks live on. */
+  abortAll(): void {
+    for (const { tenure } of this.all()) tenure?.abort.abort();
   }
 
   /** The cluster has stopped. */

@@ -1,15 +1,9 @@
-import { HearsayError } from '../util/errors.ts';
 import { Caller } from './caller.ts';
 import { Context } from './context.ts';
 import { encodeReply, parseCall, parseControl } from './messages.ts';
 import type { ShardsPort } from './port.ts';
 import { type HostSettings, ShardHost, type SharedByHosts } from './shard-host.ts';
-import { surveyStatus } from './status.ts';
 import type { ShardStats } from './types.ts';
-
-/** A wait asks again after a pause that doubles within this range, ms. */
-const POLL_MIN_MS = 50;
-const POLL_MAX_MS = 400;
 
 /** All that one member does for one name: it calls, and it may be a host. */
 export class Group {
@@ -67,45 +61,9 @@ export class Group {
     return encodeReply(context.record, fields ?? {});
   }
 
-  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
-  async until(goal: 'settled' | 'ready', signal: AbortSignal | undefined): Promise<void> {
-    const { context } = this;
-    for (let pauseMs = POLL_MIN_MS; ; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
-      if (context.isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', `${context.name}: the cluster was stopped`);
-      if (signal?.aborted) return;
-      if (this.host?.isMismatched)
-        throw new HearsayError('ERR_CONFIG_INVALID', `${context.name}: ${this.host.mismatch}`);
-      if (await (goal === 'ready' ? this.#isReady() : this.#isSettled())) return;
-      await context.pause(pauseMs);
-    }
-  }
-
   stop(): void {
     this.context.stop();
     this.caller.stop();
     this.host?.stop();
-  }
-
-  async #isSettled(): Promise<boolean> {
-    return this.#hasItsShards && (await surveyStatus(this.context)).isSettled;
-  }
-
-  async #isReady(): Promise<boolean> {
-    const { context, host } = this;
-    if (!host) return true;
-    const { view } = context.hosts;
-    if (!host.claims.checkInformed() || (view.hosts.length >= host.quorum && !this.#hasItsShards)) return false;
-    // The request carries this host's record, so a host that has replied can drain to it.
-    const replies = await Promise.all(view.hosts.map(({ name }) => context.statusOf(name, true)));
-    return replies.every(Boolean) && context.hosts.view === view;
-  }
-
-  /** True when all shards that this member should have are open. */
-  get #hasItsShards(): boolean {
-    const { hosts, port } = this.context;
-    const { view } = hosts;
-    for (let id = 0; this.host && id < view.size; id++)
-      if (view.target(id)?.name === port.node && this.host.copies.get(id)?.phase !== 'open') return false;
-    return !this.host?.isWarming;
   }
 }

@@ -75,6 +75,8 @@ export interface StatusRequest {
   readonly digest: number;
   /** The reply lists no copies. */
   readonly isBrief?: boolean;
+  /** It precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
+  readonly isPing?: boolean;
 }
 
 export type Control = Survey | Offer | StatusRequest;
@@ -119,7 +121,7 @@ export interface StatusReply {
   /** It suspects a host, whose calls would fail if it declared that one dead. */
   readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
-  /** Its store has not just worked, so it should get no shards yet. */
+  /** A probe of its store has failed, so it should get no shards yet. */
   readonly isProbing?: boolean;
   /** How long its list of hosts has not changed, ms. */
   readonly stableMs?: number;
@@ -309,9 +311,10 @@ export function jsonOf(json: Uint8Array): Fields | undefined {
 }
 
 function isControl(fields: Fields): fields is Fields & Control {
-  const { what, digest, ids, generation, serial, life, id, epoch, lineage, hasState, isDoubt, isBrief } = fields;
+  const { what, digest, ids, generation, serial, life, id, epoch, lineage, hasState, isDoubt } = fields;
+  const { isBrief = false, isPing = false } = fields;
   if (what === 'survey') return isCounter(digest) && isCounter(generation) && isListOf(ids, isId);
-  if (what !== 'offer') return what === 'status' && isCounter(digest) && (isBrief === undefined || isFlag(isBrief));
+  if (what !== 'offer') return what === 'status' && isCounter(digest) && isFlag(isBrief) && isFlag(isPing);
   if ((lineage !== undefined && !isLineage(lineage)) || (generation !== undefined && !isCounter(generation)))
     return false;
   return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);

@@ -1,6 +1,7 @@
 import { hashOf } from '../util/rendezvous.ts';
 import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
+import type { Epoch } from './lineage.ts';
 
 /** Calls wait this long for a confirmation, ms. */
 const HOLD_MS = 2500;
@@ -13,6 +14,14 @@ const GENERATION_MS = 100;
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
+ * Grows with each claim and each handoff. The claimant's digits are halved to leave room for the moves, which
+ * keeps the token a safe integer.
+ */
+export function fencingToken([generation, moves]: Epoch): number {
+  return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
+}
+
+/**
  * Finds out whether shards were claimed while this host was away. A claim announces its generation to all
  * living hosts, so a generation that this host has not heard of means that it was declared dead.
  */
@@ -21,6 +30,8 @@ export class Presence {
   generation = 0;
   /** How often the lease has run out. */
   lapses = 0;
+  /** The time without a renewal since the host was last confirmed, ms. */
+  absenceMs = 0;
   readonly #context: Context;
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
@@ -82,6 +93,8 @@ export class Presence {
 
   #onLapse(renewedMs: number): void {
     this.lapses++;
+    const absenceMs = this.#context.clock.now() - renewedMs;
+    this.absenceMs = this.#isConfirmed ? absenceMs : this.absenceMs + absenceMs;
     if (!this.#isConfirmed) return;
     this.#isConfirmed = false;
     // Without a quorum, a host that reaches nobody serves.
@@ -118,7 +131,7 @@ export class Presence {
     let agreeing = 0;
     return new Promise((resolve) => {
       const replies = others.map(async ({ name }) => {
-        const reply = await context.statusOf(name, true);
+        const reply = await context.statusOf(name, 'brief');
         const generation = reply?.generation ?? 0;
         // A host that has listed this one all the time has taken part in no claim without it.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;

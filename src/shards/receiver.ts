@@ -76,7 +76,7 @@ export class Receiver {
     const beganMs = clock.now();
     this.#isPinging = true;
     while (!context.isStopped && this.isIn(hosts.view)) {
-      const reply = await context.statusOf(this.host.name, true);
+      const reply = await context.statusOf(this.host.name, 'ping');
       if (reply) this.repliedMs = clock.now();
       const isStuck = clock.now() - beganMs >= STUCK_MS;
       // While a partition heals, a host that only the receiver knows yet may be the real target.

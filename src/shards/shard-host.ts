@@ -24,6 +24,8 @@ import type { Drained, ShardLoss } from './types.ts';
 
 /** Calls of `gain` at a time, for shards that no other host offers. */
 const OPENINGS_MAX = 32;
+/** A quorum without a spare host is reported after this time, because each start passes through that, ms. */
+const NO_SPARE_MS = 30_000;
 
 export interface HostSettings {
   /** SINGLETON for a singleton. */
@@ -66,6 +68,7 @@ export class ShardHost {
   readonly #hasStore: boolean;
   #hadQuorum = false;
   #isMismatchReported = false;
+  #cancelSpareWarning: (() => void) | undefined;
   /** How its storage differs from that of the others. */
   #exclusion: string | undefined;
   #drain: Drain | undefined;
@@ -75,12 +78,17 @@ export class ShardHost {
     const hooks = callbacks[ACTOR_HOOKS];
     this.#hasStore = hooks?.store !== undefined;
     const mayServe = (): boolean => this.#mayServe;
-    const copies = new Copies(context, callbacks, (id) => {
-      this.#changed.add(id);
-      this.#wake();
+    const copies = new Copies(context, callbacks, {
+      onChange: (id) => {
+        this.#changed.add(id);
+        this.#wake();
+      },
+      // Without a quorum a short block lets the lease lapse, and only a job that may have a successor is worth ending.
+      mayBeReplaced: () =>
+        !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
-    const lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
-    const presence = new Presence(context, lease, (isInDoubt) => {
+    const lease: Lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
+    const presence: Presence = new Presence(context, lease, (isInDoubt) => {
       if (isInDoubt) this.#suspendAll();
       this.#wake();
     });
@@ -192,7 +200,8 @@ export class ShardHost {
     void this.drain(0);
   }
 
-  #status({ digest, isBrief }: StatusRequest): StatusReply {
+  async #status({ digest, isBrief, isPing = isBrief }: StatusRequest): Promise<StatusReply> {
+    const isProbing = isPing && this.#store && !(await this.#store.check());
     const { hosts, clock, port } = this.#context;
     const isSuspecting = !isBrief && hosts.view.hosts.some(({ name }) => port.member(name)?.isSuspect);
     return {
@@ -202,8 +211,7 @@ export class ShardHost {
       isFailing: this.copies.isFailing,
       ...(isSuspecting && { isSuspecting }),
       storeError: this.standby.storeError,
-      // A brief request precedes each handoff.
-      ...(isBrief && this.#store?.check() === false && { isProbing: true }),
+      ...(isProbing && { isProbing }),
       stableMs: Math.max(0, Math.floor(clock.now() - hosts.changedMs)),
       generation: this.#presence.generation,
       hosts: hosts.differingFrom(digest),
@@ -257,6 +265,7 @@ export class ShardHost {
     if (!hasQuorum && this.#hadQuorum) this.#suspendAll();
     if (!hasQuorum) this.#presence.endHold(true);
     this.#report(hasQuorum);
+    this.#watchSpare();
     const discard = this.#whyDiscard();
     for (const id of this.#takeChanged(discard)) this.#advance(id, hasQuorum, discard);
     this.#handoffs.start();
@@ -370,6 +379,19 @@ export class ShardHost {
     }
     this.#isMismatchReported = isMismatched;
     this.#hadQuorum = hasQuorum;
+  }
+
+  #watchSpare(): void {
+    const context = this.#context;
+    const { quorum } = this;
+    if (quorum > 1 && context.hosts.view.hosts.length === quorum && !context.isDraining) {
+      const message = `the quorum needs all ${quorum} hosts, so one failure stops every shard; run more hosts`;
+      const warn = (): void => context.warn('HEARSAY_NO_SPARE_HOST', 'spare', message);
+      this.#cancelSpareWarning ??= context.after(NO_SPARE_MS, warn);
+    } else {
+      this.#cancelSpareWarning?.();
+      this.#cancelSpareWarning = undefined;
+    }
   }
 
   /** Says why a host that is mismatched takes no part. */

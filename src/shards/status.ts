@@ -9,7 +9,7 @@ const LOSS_SHOWN_MS = 600_000;
 /** Asks all hosts what they have. It asks once more if the hosts change meanwhile, because handoffs begin at once. */
 export async function surveyStatus(context: Context, isRepeated = false): Promise<ShardsStatus> {
   const { view } = context.hosts;
-  const replies = await Promise.all(view.all.map(({ name }) => context.statusOf(name, false)));
+  const replies = await Promise.all(view.all.map(({ name }) => context.statusOf(name, 'full')));
   if (context.hosts.view !== view && !isRepeated) return surveyStatus(context, true);
   const failing = new Set(view.all.filter((_, i) => replies[i]?.isFailing).map(({ name }) => name));
   const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i], failing));

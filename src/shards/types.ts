@@ -11,10 +11,19 @@ export interface ShardGain {
   readonly id: number;
   /** What `lose` returned at the previous owner. undefined for a new shard, and after a crash. */
   readonly state: Uint8Array | undefined;
-  /** Aborts before `lose`, and when the shard is dropped without it. */
+  /**
+   * Aborts before `lose`, and when the shard is dropped without it. Reading `aborted` checks the lease, so do that
+   * before each effect.
+   */
   readonly signal: AbortSignal;
   /** Drops the shard at once, without `lose`. Call it when your database has refused its fencing token. */
   readonly abandon: () => void;
+}
+
+/** The argument of a singleton's `gain`. */
+export interface FencedGain extends ShardGain {
+  /** A fencing token: a safe integer that is higher for each later owner. It needs a `bigint` column. */
+  readonly token: number;
 }
 
 /** A call of ask(), at the owner. */
@@ -72,7 +81,7 @@ export interface ShardLoss {
   readonly state: Uint8Array | undefined;
 }
 
-/** Options of `cluster.singleton()`, which shards have too. */
+/** The options that singletons and shards have in common. */
 export interface SingletonOptions<S = unknown> {
   /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
   readonly quorum?: number | undefined;
@@ -101,6 +110,12 @@ export interface SingletonOptions<S = unknown> {
     | undefined;
   /** Gets each state that this host discards. A drain waits up to 10 s for it. */
   readonly onLoss?: ((loss: ShardLoss) => unknown) | undefined;
+}
+
+/** Options of `cluster.singleton()`. */
+export interface FencedOptions<S = unknown> extends Omit<SingletonOptions<S>, 'gain'> {
+  /** Opens the singleton, or without `answer` and `lose` does the job. A member without `gain` only calls. */
+  readonly gain?: ((gain: FencedGain) => Awaitable<S>) | undefined;
 }
 
 /** Options of `cluster.shards()`. */

@@ -295,7 +295,8 @@ export class Simulation {
 
   /**
    * Ends a process without notifying the others. By default it falls silent, as after a loss of power. With
-   * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash.
+   * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash. The
+   * signals of its shards and jobs abort.
    */
   crash(name: string, options?: { readonly closeSockets?: boolean | undefined }): void {
     const node = this.node(name);
@@ -324,8 +325,8 @@ export class Simulation {
   }
 
   /**
-   * Stops a process for a while (garbage collection, SIGSTOP, no CPU time). Packets and timers wait in
-   * the meantime.
+   * Stops a process for a while (garbage collection, SIGSTOP, no CPU time). Packets and the timers of the
+   * node's clock wait in the meantime. Global timers belong to no node, and go on.
    */
   pause(name: string, ms: number): void {
     this.node(name).pausedUntilMs = this.nowMs + ms;

@@ -23,8 +23,8 @@ export interface HostHooks<Shard = unknown> {
   readonly store?: {
     /** Called once, while the host is created. */
     attach(port: StorePort): void;
-    /** True when the store has just worked. Otherwise it is probed. */
-    check(): boolean;
+    /** Whether the store works. It is probed unless that is known. */
+    check(): boolean | Promise<boolean>;
   };
   /** Names a call in warnings. */
   describe(key: string, data: string): string;

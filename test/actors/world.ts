@@ -7,8 +7,8 @@ export async function startActors(hosts, options, simulation = {}) {
   const logs = [];
   const log = (fields, message) => logs.push({ ...fields, message });
   const opened = new Map();
-  const host = (name, changes = {}) => {
-    const node = sim.nodes.has(name) ? sim.restart(name) : sim.addNode(name, { seeds: ['c'] });
+  const boot = (name) => (sim.nodes.has(name) ? sim.restart(name) : sim.addNode(name, { seeds: ['c'] }));
+  const host = (name, changes = {}, node = boot(name)) => {
     node.logger = { debug() {}, info() {}, warn: log, error: log };
     opened.set(name, actors(sim.cluster(name), 'a', { count: 8, ...options, ...changes }));
     return opened.get(name);

@@ -42,6 +42,16 @@ test('the rate limit counts the requests of all members, per key and window', as
   expect(await limiters[0]('ada')).toBe(true);
 });
 
+test('the rate limit holds for all keys 2.5 s after a machine has died', async () => {
+  const { rateLimiter } = await load('limit.ts');
+  const { sim, clusters } = simulate();
+  const [isAllowed] = clusters.map((cluster) => rateLimiter(cluster, 0, 60_000));
+  await sim.runAsync(3000);
+  sim.crash('n2');
+  await sim.runAsync(2500);
+  expect(await Promise.all(Array.from({ length: 60 }, (_, i) => isAllowed(`k${i}`)))).not.toContain(true);
+});
+
 test('presence follows connections, a partition and a crash', async () => {
   const { presence } = await load('presence.ts');
   const { sim, clusters } = simulate();

@@ -25,3 +25,5 @@ export interface Attachment {
  * hearsay/sim are separate bundles.
  */
 export const ATTACH: unique symbol = Symbol.for('hearsay.attach');
+/** Key of the method that tells such a Cluster that its process has ended. */
+export const CRASH: unique symbol = Symbol.for('hearsay.crash');

@@ -144,6 +144,10 @@ export class ClusterShards {
     this.#groups?.stop();
   }
 
+  abortAll(): void {
+    for (const { host } of this.#openGroups) host?.copies.abortAll();
+  }
+
   get #openGroups(): Group[] {
     return [...(this.#groups?.all.values() ?? [])];
   }

@@ -10,6 +10,7 @@ import {
 } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
+import { Wait } from '../../shards/wait.ts';
 import { ACTOR_HOOKS, type CallHooks } from '../../util/actor-hooks.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
@@ -69,7 +70,8 @@ abstract class Owned {
 
   /**
    * Resolves when a deployment may go on: the other hosts know this one, and it has opened its shards. Below
-   * the quorum it does not wait for shards, so that the next host can start. Rejects as settled() does.
+   * the quorum it does not wait for shards, so that the next host can start. It warns after 10 s, and
+   * rejects as settled() does.
    */
   ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('ready', options);
@@ -78,11 +80,14 @@ abstract class Owned {
   async #until(goal: 'settled' | 'ready', options: unknown): Promise<void> {
     const signal = signalArgument('signal', optionsArgument(options, { signal: AS_IS }).signal);
     const reached = new Promise<void>((resolve, reject) => {
-      const abort = (): void =>
-        reject(new HearsayError('ERR_ABORTED', `${this.name}: ${goal}() was aborted`, { cause: signal?.reason }));
+      const wait = new Wait(this.group, goal);
+      const abort = (): void => {
+        const message = `${this.name}: ${goal}() was aborted${wait.obstacle ? ` while it waited for ${wait.obstacle}` : ''}`;
+        reject(new HearsayError('ERR_ABORTED', message, { cause: signal?.reason }));
+      };
       if (signal?.aborted) return abort();
       const forget = signal && whenAborted(signal, abort);
-      void this.group.until(goal, signal).then(resolve, reject).then(forget);
+      void wait.run(signal).then(resolve, reject).then(forget);
     });
     return this.group.context.clock.during(reached);
   }
@@ -110,7 +115,7 @@ abstract class Owned {
  * State that is keyed by user, room or device, and lives on one process at a time (docs/shards.md).
  *
  * ```js
- * const carts = cluster.shards('carts', { quorum: 3, gain, answer, lose });
+ * const carts = cluster.shards('carts', { gain, answer, lose });
  * const reply = await carts.ask('user-17', 'apple');
  * ```
  */

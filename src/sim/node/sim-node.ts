@@ -1,3 +1,4 @@
+import { CRASH } from '../../cluster/bridge/attachment.ts';
 import type { RuntimeHello } from '../../cluster/bridge/bridge.ts';
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -139,6 +140,7 @@ export class SimNode {
     this.driver.stop();
     this.link?.end();
     this.link = undefined;
+    this.cluster?.[CRASH]();
     this.cluster = undefined;
   }
 

@@ -1,0 +1,99 @@
+import { HearsayError } from '../util/errors.ts';
+import type { Group } from './group.ts';
+import { surveyStatus } from './status.ts';
+
+/** A wait asks again after a pause that doubles within this range, ms. */
+const POLL_MIN_MS = 50;
+const POLL_MAX_MS = 400;
+/** A wait says what it waits for after this time, and again whenever its duration has doubled, ms. */
+const WARNING_MS = 10_000;
+/** Maximum number of hosts that a message names. */
+const NAMES_SHOWN = 3;
+/** The program has asked for this wait, so it gives no warning. */
+const WARM_UP = 'the end of its `minUptimeMs`';
+
+/** One call of ready() or settled(). */
+export class Wait {
+  /** What it waits for, as far as it knows. */
+  obstacle: string | undefined;
+  readonly #group: Group;
+  readonly #goal: 'settled' | 'ready';
+
+  constructor(group: Group, goal: 'settled' | 'ready') {
+    this.#group = group;
+    this.#goal = goal;
+  }
+
+  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    const group = this.#group;
+    const { context } = group;
+    const beganMs = context.clock.now();
+    let warningMs = WARNING_MS;
+    for (let pauseMs = POLL_MIN_MS; ; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
+      if (context.isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', `${context.name}: the cluster was stopped`);
+      if (signal?.aborted) return;
+      if (group.host?.isMismatched)
+        throw new HearsayError('ERR_CONFIG_INVALID', `${context.name}: ${group.host.mismatch}`);
+      this.obstacle = await (this.#goal === 'ready' ? this.#beforeReady() : this.#beforeSettled());
+      if (this.obstacle === undefined) return;
+      const waitedMs = context.clock.now() - beganMs;
+      if (waitedMs >= warningMs && this.obstacle !== WARM_UP && !context.isStopped) {
+        const message = `${this.#goal}() has waited ${Math.floor(waitedMs / 1000)} s for ${this.obstacle}`;
+        context.warn('HEARSAY_SHARD_WAITING', this.#goal, message);
+        warningMs = 2 * waitedMs;
+      }
+      await context.pause(pauseMs);
+    }
+  }
+
+  async #beforeSettled(): Promise<string | undefined> {
+    const own = this.#beforeOwnShards();
+    if (own) return own;
+    const { isSettled, hosts, unavailable } = await surveyStatus(this.#group.context);
+    if (isSettled) return undefined;
+    if (hosts.length === 0) return 'a host';
+    const silent = hosts.filter(({ state }) => state === 'silent');
+    if (silent.length > 0) return `a reply of ${namesOf(silent)}`;
+    if (unavailable > 0) return `an owner for ${unavailable} of the shards`;
+    const giving = hosts.filter(({ moving }) => moving.length > 0);
+    return giving.length > 0 ? `the handoffs of ${namesOf(giving)}` : 'all hosts to see the same hosts';
+  }
+
+  async #beforeReady(): Promise<string | undefined> {
+    const { context, host } = this.#group;
+    if (!host) return undefined;
+    const { view } = context.hosts;
+    if (!host.claims.checkInformed()) return 'all members to say whether they are hosts';
+    const own = view.hosts.length >= host.quorum && this.#beforeOwnShards();
+    if (own) return own;
+    // The request carries this host's record, so a host that has replied can drain to it.
+    const replies = await Promise.all(view.hosts.map(({ name }) => context.statusOf(name, 'brief')));
+    const silent = view.hosts.filter((_, i) => !replies[i]);
+    if (silent.length > 0) return `a reply of ${namesOf(silent)}`;
+    return context.hosts.view === view ? undefined : 'the list of hosts to stop changing';
+  }
+
+  /** undefined when all shards that this member should have are open. */
+  #beforeOwnShards(): string | undefined {
+    const { context, host } = this.#group;
+    if (!host) return undefined;
+    const { view } = context.hosts;
+    const missing = Array.from({ length: view.size }, (_, id) => id).filter(
+      (id) => view.target(id)?.name === context.port.node && host.copies.get(id)?.phase !== 'open',
+    );
+    if (missing.length === 0 && !host.isWarming) return undefined;
+    if (host.standby.storeError !== undefined) return `its store: ${host.standby.storeError}`;
+    if (host.isWarming) return WARM_UP;
+    if (!host.hasQuorum) return `a quorum of ${host.quorum} hosts`;
+    const shards = `${missing.length} of its shards`;
+    if (host.copies.failures > 0) return `${shards}, whose \`gain\` fails`;
+    const owners = view.hosts.filter(({ name }) => missing.some((id) => host.claims.owners.get(id) === name));
+    return owners.length > 0 ? `${shards}, last seen on ${namesOf(owners)}` : shards;
+  }
+}
+
+function namesOf(hosts: readonly { readonly name: string }[]): string {
+  const names = hosts.slice(0, NAMES_SHOWN).map(({ name }) => JSON.stringify(name));
+  return names.join(', ') + (hosts.length > NAMES_SHOWN ? ` and ${hosts.length - NAMES_SHOWN} more` : '');
+}
