@@ -1,5 +1,5 @@
-// `make overlay`: how broadcasts reach all members, against the gates B1 to B7 of
-// docs/internals/broadcast.md, and H1 and P1 to P3 of docs/internals/partial.md.
+// `make overlay`: how broadcasts reach all members, against the limits in GATES
+// (docs/internals/broadcast.md, docs/internals/partial.md).
 //
 //   node bench/overlay/main.mjs [--nodes 1000,10000] [--seeds 8] [--engines 1000] [--only full|partial]
 //                               [--json FILE]
@@ -61,15 +61,16 @@ const GATES = [
   ['P3', PARTIAL_READING.cutOff, []],
   ['P3', PARTIAL_READING.forgotten, [0, 0, 0]],
 ];
+const KINDS = ['full', 'partial'];
 /** Most objects live only for some steps. With more room for them, fewer are copied. */
 const YOUNG_MB = 256;
 
 const sizes = numbers('nodes');
 const [seeds] = numbers('seeds');
 const [engines] = numbers('engines');
-const kinds = Object.keys(DOCUMENTS).filter((kind) => values.only === undefined || values.only === kind);
+const kinds = KINDS.filter((kind) => values.only === undefined || values.only === kind);
 if (kinds.length === 0) {
-  console.error(`overlay: --only: expected ${Object.keys(DOCUMENTS).join(' or ')}, got ${values.only}`);
+  console.error(`overlay: --only: expected ${KINDS.join(' or ')}, got ${values.only}`);
   process.exit(2);
 }
 const results = kinds.flatMap((kind) => sizes.map((size) => ({

@@ -25,6 +25,7 @@ export class LightCluster {
   /** Called when a program gets a broadcast. */
   heard = () => {};
   #random;
+  #byName = new Map();
   #events = new EventHeap();
   /** Share of the others that each member lacks in its list. */
   #forgotten = 0;
@@ -35,6 +36,7 @@ export class LightCluster {
     this.members.sort((a, b) => a.position - b.position);
     this.positions = Uint32Array.from(this.members, ({ position }) => position);
     for (const member of this.members) {
+      this.#byName.set(member.name, member);
       member.isUp = true;
       member.seen = new Set();
       member.dueMs = Number.POSITIVE_INFINITY;
@@ -120,7 +122,7 @@ export class LightCluster {
       has: (member) => member !== self,
       refuse: () => void this.refused++,
       emit: () => {},
-      find: () => undefined,
+      find: (name) => this.#byName.get(name),
       deliverBroadcast: (id, origin) => {
         if (self.seen.has(id)) return false;
         self.seen.add(id);
