@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -144,6 +144,12 @@ test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, 
 
 calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
 	@$(NODE_TS) bench/calls/main.ts $(ARGS)
+
+pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (3 minutes; needs redis-server and nats-server)
+	@$(NODE_TS) bench/pubsub/main.ts $(ARGS)
+
+out/pubsub/package.json: bench/pubsub/clients.json
+	@mkdir -p $(@D) && cp $< $@ && npm install --prefix $(@D) --no-audit --no-fund --loglevel=error || (rm $@; false)
 
 actors: build ## Durable actors beside plain UPDATEs, and a million keys (2 minutes; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres

@@ -163,6 +163,14 @@ export const BUGS = [
     to: 'updateFlags |=',
     trial: 'detector',
   },
+  {
+    name: 'reversed-batch',
+    what: 'the messages of a batch are passed on in reverse',
+    file: 'src/wire/batch.ts',
+    from: 'entries.push(',
+    to: 'entries.unshift(',
+    trial: 'chaos',
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

@@ -68,7 +68,7 @@ function validMessage(inputs) {
     origin: 'n2',
     data: bytesOf('news'),
   };
-  switch (inputs.below(6)) {
+  switch (inputs.below(7)) {
     case 0:
       return encodeMessage(message);
     case 1:
@@ -77,6 +77,8 @@ function validMessage(inputs) {
       return encodeMessage({ ...message, isPart: true, data: encodePart(new Uint8Array(200), inputs.below(IDS), 0) });
     case 3:
       return encodeReport(id, level, tally, inputs.below(5));
+    case 4:
+      return encodeMessage({ ...message, isBatch: true, data: Uint8Array.of(1, 0, 65, 0, 0, 2, 0, 66, 67) });
     default:
       return encodeShort(inputs.pick([KIND.ack, KIND.request, KIND.want]), id, level, inputs.below(5));
   }

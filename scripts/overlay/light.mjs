@@ -112,7 +112,7 @@ export class LightCluster {
   #portOf(self) {
     const { members, positions } = this;
     const random = this.#random;
-    return {
+    const port = {
       self,
       random: () => random.unit(),
       send: (to, body, options) => {
@@ -129,6 +129,9 @@ export class LightCluster {
         if (origin !== self.name) this.heard(self, id);
         return true;
       },
+      readsBatches: () => true,
+      allReadBatches: () => true,
+      deliverBatch: (id, origin) => port.deliverBroadcast(id, origin),
       view: {
         digest: () => ({ count: members.length, sums: [0, 0] }),
         membersChangedMs: 0,
@@ -148,6 +151,7 @@ export class LightCluster {
         },
       },
     };
+    return port;
   }
 
   #lacks(from, to) {

@@ -3,6 +3,7 @@ import { type InspectOptions, inspect } from 'node:util';
 import { SERVICE } from '../calls/request.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
 import { callLayer } from '../layers/call.ts';
+import { withoutBatches } from '../protocol/base/events.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
@@ -10,7 +11,7 @@ import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/ty
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
-import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
+import { NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
 import { ATTACH, type Attachment, type ClusterSettings, CRASH } from './bridge/attachment.ts';
@@ -22,7 +23,7 @@ import {
   type RuntimeHello,
   type RuntimeSink,
 } from './bridge/bridge.ts';
-import { type BroadcastOptions, broadcastArguments, type Delivery } from './bridge/delivery.ts';
+import type { BroadcastOptions, Delivery } from './bridge/delivery.ts';
 import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
@@ -31,6 +32,7 @@ import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { ClusterAdmin } from './features/admin.ts';
+import { Broadcasts } from './features/broadcasts.ts';
 import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
@@ -44,19 +46,13 @@ import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from 
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { openRegistry } from './features/registry-port.ts';
 import { type Answers, type QuestionHandler, Requests } from './features/requests.ts';
+import { sendMessage } from './features/send.ts';
 import type { Shards, Singleton } from './features/shards.ts';
 import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
-import {
-  booleanArgument,
-  framedArgument,
-  optionsArgument,
-  seedsArgument,
-  tagsArgument,
-  targetArgument,
-} from './input/arguments.ts';
+import { seedsArgument, tagsArgument } from './input/arguments.ts';
 import { assertStarted } from './input/mistakes.ts';
 import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
@@ -109,6 +105,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
+  readonly #broadcasts: Broadcasts;
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
@@ -132,6 +129,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
     this.#requests = new Requests(this.#layers, this.#calls, clock);
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
+    const mayBatch = settings.tuning.extensions !== false;
+    this.#broadcasts = new Broadcasts(clock, (data, mode) => call('broadcast', data, mode), mayBatch);
     const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
     this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
     this.keys = new ClusterKeys(call, this.#requests);
@@ -290,13 +289,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     data: Uint8Array | string,
     options: { readonly reliable?: boolean | undefined; readonly topic?: string | undefined } = {},
   ): Promise<void> {
-    const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
-    const target = targetArgument('to', to);
-    const isReliable = booleanArgument('reliable', reliable, false);
-    const bytes = framedArgument('data', data, topic);
-    const hasTopic = topic !== undefined;
-    const send = (message: Uint8Array) => this.#call('send', target, new Uint8Array(message), isReliable, hasTopic);
-    await (isReliable ? this.#calls.send(target, bytes, hasTopic, send) : send(bytes));
+    await sendMessage(this.#calls, (...args) => this.#call('send', ...args), to, data, options);
   }
 
   /**
@@ -337,7 +330,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * Resolves when all members have answered, with the number of members that have the message.
    */
   async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
-    return this.#call('broadcast', ...broadcastArguments(data, options));
+    return await this.#broadcasts.send(data, options);
   }
 
   /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the update took too long. */
@@ -500,7 +493,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
     const parts = { shards: this.#shards, calls: this.#calls, maps: () => this.#maps, clock: this.#clock };
-    const announce = (ms: number): Promise<unknown> => this.#call('leave', ms);
+    const announce = (ms: number): Promise<unknown> => {
+      this.#broadcasts.flush();
+      return this.#call('leave', ms);
+    };
     if (!this.#stopping) this.#leaving ??= leaveCluster(this, parts, announce, { timeoutMs, lingerMs });
     await (this.#stopping ?? this.#leaving);
     if (rejectOnLoss) this.#shards.assertNoLoss();
@@ -541,6 +537,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (!bridge) return;
     this.#forgetSignal();
     this.#shards.stop();
+    this.#broadcasts.flush();
     this.#calls.stop();
     this.#maps?.stop();
     this.#registry?.end();
@@ -585,7 +582,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #sink(): RuntimeSink {
     return {
-      events: (events, taken) => this.#slices.push(events, taken),
+      events: (events, taken) => this.#slices.push(withoutBatches(events), taken),
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
         if (code) this.#warn(code, fields, message);

@@ -1,5 +1,6 @@
 import type { LayerKind } from '../protocol/layer.ts';
 import type { Address } from '../util/address.ts';
+import { MESSAGING_BIT } from '../wire/constants.ts';
 import { type AnyCommand, type Command, refuseCommand } from './command.ts';
 
 export interface LinksCommands {
@@ -13,6 +14,7 @@ export interface LinksCommands {
 export const links: LayerKind<undefined> = {
   id: 8,
   name: 'links',
+  abilities: MESSAGING_BIT,
   limits: { bodyBytes: 0, perSecond: 1, answers: 0 },
   create: (port) => ({
     command(_: number, ...call: AnyCommand): void {

@@ -8,6 +8,7 @@ import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
 import { type EngineConfig, inOneShape, validateConfig } from './base/config.ts';
+import { isBatchEvent, splitBatch } from './base/events.ts';
 import { HEARTBEAT } from './base/sequences.ts';
 import { countReject, type EngineStats } from './base/stats.ts';
 import { answerOf } from './base/turns.ts';
@@ -51,6 +52,8 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class GossipEngine {
   readonly config: EngineConfig;
+  /** @internal Reports a batch of broadcasts as one event. Set it when events have to cross to another thread. */
+  keepsBatches = false;
   readonly #parts: EngineParts;
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
@@ -66,7 +69,10 @@ export class GossipEngine {
     validateConfig(settings);
     const config = inOneShape(settings);
     this.config = config;
-    this.#parts = makeParts(config, kernels, (event) => this.#events.push(event));
+    this.#parts = makeParts(config, kernels, (event) => {
+      if (isBatchEvent(event) && !this.keepsBatches) this.#events.push(...splitBatch(event));
+      else this.#events.push(event);
+    });
   }
 
   // Events from outside

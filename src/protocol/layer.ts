@@ -113,6 +113,8 @@ export interface LayerKind<Options = unknown> {
    * Members with this layer probe and gossip only inside their zone. Only hearsay's layer `zones` has this.
    */
   readonly keepsToZone?: boolean;
+  /** @internal Further bits that a member with this layer announces among its layers. */
+  readonly abilities?: number;
   /** @internal Counters of the engine from before there were layers. Only hearsay's own layers have them. */
   readonly deprecatedCounters?: {
     readonly received: 'averagesReceived' | 'stateMessagesReceived';
@@ -275,6 +277,14 @@ export interface LayerPort {
    * `id` has eight characters, one for each byte.
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
+  /** @internal The same for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is passed on whole. */
+  deliverBatch(id: string, origin: string, batch: Uint8Array): boolean;
+  /** @internal True when the member reads batches. */
+  readsBatches(member: MemberRef): boolean;
+  /** @internal True when all living members read batches. With `ofLayer`, only those with this layer count. */
+  allReadBatches(ofLayer: boolean): boolean;
+  /** @internal Like emit(), with one event for each message of a valid batch. */
+  emitBatch(batch: Uint8Array, from: string): void;
   /**
    * Sends a broadcast in one packet to a member without this layer. If that member runs hearsay, it passes
    * the message on by gossip, and its program gets it once.

@@ -34,6 +34,7 @@ import { GossipTicks } from './gossip/gossip-ticks.ts';
 import { Rumors } from './gossip/rumors.ts';
 import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
+import { BroadcastDelivery } from './layer-runner/broadcast-delivery.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
 import { AbsorbedChanges } from './membership/absorbed-changes.ts';
 import { MemberEvents } from './membership/member-events.ts';
@@ -69,7 +70,6 @@ import { Zones } from './zones/zones.ts';
 
 /** Delay before requesting the members that did not fit into the table, ms. */
 const MISSED_MS = 250;
-const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
 /**
  * Creates the parts of an engine and connects them. A part knows only the context and what it gets here, not
@@ -176,6 +176,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   membership.accusations = new Accusations(context, checks, membership, ring.heartbeats);
   const watchTargets = new WatchTargets(probing, ring);
   const mail = new Mail(context, outbox, streams, overheadBytes);
+  const delivery = new BroadcastDelivery(context, rumors, (...broadcast) => layers.noteBroadcast(...broadcast));
   const carrier: LayerCarrier = {
     exchange: (slot) => pushPull.exchangeWith(timers.nowMs, slot, () => {}),
     forget: (slot) => membership.accuse(timers.nowMs, slot, MESSAGE.dead, members.incarnation(slot)),
@@ -184,16 +185,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       mail.send(timers.nowMs, MESSAGE.layer, members.address(slot), slot, message, options);
     },
     sendTo: (address, message, options) => mail.send(timers.nowMs, MESSAGE.layer, address, -1, message, options),
-    deliverBroadcast: (id, from, payload) => {
-      if (!rumors.accept(id, from)) return false;
-      layers.noteBroadcast(id, from, payload);
-      const slot = members.find(bytesOf(from));
-      const { ip, port } = slot < 0 ? NOWHERE : members.address(slot);
-      // The program that sent it does not receive it.
-      if (from !== config.name)
-        context.emit({ type: 'message', from, address: { ip: ip.slice(), port }, payload, via: 'broadcast' });
-      return true;
-    },
+    deliverBroadcast: (id, from, payload) => delivery.deliver(id, from, payload),
+    deliverBatch: (id, from, batch) => delivery.deliverBatch(id, from, batch),
     sendPlainBroadcast: (slot, id, origin, payload) => {
       const name = bytesOf(origin);
       mail.sendRumor(slot, {

@@ -120,6 +120,18 @@ describe('broadcast()', () => {
     await sim.runAsync(10_000);
     expect(sim.node('c').messages()).toEqual([]);
   });
+
+  // Guarantee broadcast-5
+  it('of the last 5 s reaches a member that returns, although the report has not counted it', async () => {
+    const { sim, at, untilWhole } = await started();
+    const heal = sim.partition(['c']);
+    await sim.untilAsync(() => at('a').member('c')?.status === 'dead', 30_000);
+    expect(await at('a').broadcast('recent')).toMatchObject({ delivered: 3, silent: 0 });
+    heal();
+    await untilWhole(90_000);
+    await sim.runAsync(10_000);
+    expect(sim.node('c').messages()).toEqual(['recent']);
+  });
 });
 
 describe('maps', () => {

@@ -22,7 +22,7 @@ function layer(id: number): LayerSetup {
 /** The bits of hearsay's own layers, which simulated nodes have, and of this layer. */
 const withOwn = (id: number): number =>
   OWN_LAYERS.filter(({ kind }) => kind !== coordinates).reduce(
-    (bits, { kind }) => (bits | (1 << kind.id)) >>> 0,
+    (bits, { kind }) => (bits | (1 << kind.id) | (kind.abilities ?? 0)) >>> 0,
     ((1 << id) | START_BIT) >>> 0,
   );
 

@@ -19,8 +19,11 @@ export interface RuntimeCommands {
   /** Announces that we leave. Returns whether the update was sent before the timeout. */
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
-  /** Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. */
-  broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery };
+  /**
+   * Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. A batch has
+   * one result, or one for each message.
+   */
+  broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery | Delivery[] };
   /** With `hasTopic` the data is a frame of the layer `topics`. */
   send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
   /** Calls a command of a layer. */

@@ -3,7 +3,7 @@ import { MESSAGE_BYTES_MAX, PART_BYTES } from '../../layers/broadcast/part.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, BOOLEAN, choice } from '../../util/options.ts';
 import type { TopicOptions } from '../features/topics.ts';
-import { booleanArgument, framedArgument, optionsArgument } from '../input/arguments.ts';
+import { booleanArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 
 /** Options of `cluster.broadcast()`. */
@@ -17,25 +17,22 @@ export interface BroadcastOptions extends TopicOptions {
   readonly order?: 'none' | 'sender' | undefined;
 }
 
-/** How the engine sends a broadcast. With `hasTopic` the data is a frame of the layer `topics`. */
+/** How the engine sends a broadcast. With `hasTopic` each message is a frame of the layer `topics`. */
 export type BroadcastMode = Omit<BroadcastRequest, 'data'> & { readonly hasTopic?: boolean };
 
 /** Longest messages of send() with a topic, bytes. The rest of a datagram is for names, label and keys. */
 const TOPIC_PACKET_BYTES_MAX = 60 * 1024;
 const TOPIC_STREAM_BYTES_MAX = MESSAGE_BYTES_MAX;
 
-/** Throws ERR_ARGUMENT_INVALID. */
-export function broadcastArguments(data: unknown, options: BroadcastOptions): [Uint8Array, BroadcastMode] {
-  const forms = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };
-  const { ack, order = 'none', topic } = optionsArgument(options, forms);
+const BROADCAST_FORMS = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };
+
+/** Returns the mode and the topic, which is not checked yet. Throws ERR_ARGUMENT_INVALID. */
+export function broadcastOptions(options: BroadcastOptions): [BroadcastMode, unknown] {
+  const { ack, order = 'none', topic } = optionsArgument(options, BROADCAST_FORMS);
   if (order !== 'none' && order !== 'sender')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('order', order, 'none, sender'));
   const wantsReport = booleanArgument('ack', ack, true);
-  return [
-    // The program may reuse its buffer as soon as the call returns.
-    new Uint8Array(framedArgument('data', data, topic)),
-    { wantsReport, isOrdered: order === 'sender', hasTopic: topic !== undefined },
-  ];
+  return [{ wantsReport, isOrdered: order === 'sender', hasTopic: topic !== undefined }, topic];
 }
 
 /** How many members have a broadcast. The sender is not counted. */
@@ -55,8 +52,7 @@ export interface Delivery {
   readonly lostZones?: readonly string[];
 }
 
-export function deliveryOf(result: BroadcastResult | undefined): Delivery | undefined {
-  if (result === undefined) return undefined;
+export function deliveryOf(result: BroadcastResult): Delivery {
   const { delivered, silent, unconfirmed, names, lostZones } = result;
   return { delivered, silent, unconfirmed, silentNames: names, ...(lostZones.length > 0 && { lostZones }) };
 }

@@ -1,6 +1,7 @@
 import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
-import { isMemberEvent, payloadBytes } from '../../protocol/base/events.ts';
+import { isBatchEvent, isMemberEvent, payloadBytes } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
+import { countEntries } from '../../wire/batch.ts';
 import { type Changes, eventsOfRun, RUN_CHANGES, type RuntimeEvent } from './change-log.ts';
 import { MergedEvents } from './merge-events.ts';
 
@@ -12,7 +13,7 @@ const UNTAKEN_MAX = 2;
 
 /** Limits for events that wait because the program is slow. */
 export interface EventLimits {
-  /** Number of 'message', 'conflict' and 'probe' events. */
+  /** Number of 'message', 'conflict' and 'probe' events. A batch of broadcasts is one event. */
   readonly messages: number;
   /** Bytes of the payloads of messages. */
   readonly messageBytes: number;
@@ -109,7 +110,7 @@ export class EventOutbox implements ProgramQueue {
   #add(event: GossipEvent): void {
     const isReserved = 'payload' in event && this.#reserved.delete(event.payload);
     if (isMemberEvent(event) || isReserved || this.#admit(payloadBytes(event))) this.#wait(event);
-    else this.stats.messagesDropped++;
+    else this.stats.messagesDropped += isBatchEvent(event) ? countEntries(event.payload) : 1;
   }
 
   /** Counts a droppable event against the limits. Returns false when it does not fit. */

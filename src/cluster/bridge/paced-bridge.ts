@@ -3,9 +3,11 @@ import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Fifo } from '../../util/fifo.ts';
+import { countEntries } from '../../wire/batch.ts';
 import { STREAM_LIMITS } from '../../wire/stream-limits.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello } from './bridge.ts';
+import type { BroadcastMode } from './delivery.ts';
 
 /** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */
 const CALLS_PER_TURN = 32;
@@ -100,14 +102,15 @@ export class PacedBridge implements Bridge {
     return this.#queue('send', key, openMax, data, [to, data, isReliable, hasTopic]);
   }
 
-  #broadcast(data: Uint8Array, options: RuntimeCommands['broadcast']['args'][1]): Promise<unknown> {
+  #broadcast(data: Uint8Array, options: BroadcastMode): Promise<unknown> {
     return this.#queue('broadcast', 'broadcast', Number.POSITIVE_INFINITY, data, [data, options]);
   }
 
   async #queue(name: Outgoing, key: string, openMax: number, data: Uint8Array, args: Call['args']): Promise<unknown> {
     // The engine refuses it, and names the limit.
     if (data.length > STREAM_LIMITS.userBytes) return this.#bridge.call(name, ...args);
-    const bytes = CALL_BYTES + data.length;
+    const isBatch = name === 'broadcast' && (args[1] as BroadcastMode).isBatch;
+    const bytes = CALL_BYTES * (isBatch ? countEntries(data) : 1) + data.length;
     if (this.#bytes + bytes > this.#bytesMax) {
       const text = `${name}: ${this.#bytes} bytes of messages wait to be sent; await earlier calls before making more`;
       throw new HearsayError('ERR_SEND_QUEUE_FULL', text);

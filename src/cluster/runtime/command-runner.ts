@@ -187,7 +187,8 @@ export class CommandRunner {
       if (engine.config.extensions) {
         checkBroadcast(data);
         const result = await callLayer(this.#layers, hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
-        return deliveryOf(result) ?? unconfirmed;
+        if (result === undefined) return unconfirmed;
+        return Array.isArray(result) ? result.map(deliveryOf) : deliveryOf(result);
       }
       if (hasTopic) throw noTopics('this node has `extensions` off');
       this.#driver.turn((now) => engine.broadcast(now, data));

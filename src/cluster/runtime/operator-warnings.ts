@@ -61,6 +61,8 @@ export class OperatorWarnings {
   /** True while no seed has answered, although one was asked. */
   #isWaiting = false;
   #nextLookMs = 0;
+  /** Dropped messages at the last warning about them. */
+  #dropped = 0;
   /** The last rejected sender at our last check, by REJECT code. */
   readonly #rejected: (Address | undefined)[] = [];
   readonly #reported = new Map<WarningCode, { message: string; pauseMs: number; quietUntilMs: number }>();
@@ -198,6 +200,13 @@ export class OperatorWarnings {
     const text = `${error.message} ${(error.cause as Error | undefined)?.message}`;
     if (lacksDescriptors(text)) this.noteFault(new Error(NO_DESCRIPTORS));
     return error;
+  }
+
+  /** `dropped` messages did not fit into the queue of the program, since the start. */
+  noteDropped(dropped: number): void {
+    if (dropped === this.#dropped) return;
+    const message = `the program takes its messages more slowly than they arrive, and ${dropped} were dropped so far. Make its listeners faster, unblock its event loop, or send less.`;
+    if (this.#warn('HEARSAY_SLOW_SUBSCRIBER', { dropped }, message)) this.#dropped = dropped;
   }
 
   /** Counts a temporary socket error. */

@@ -151,6 +151,7 @@ export class NodeRuntime {
         { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats(config) },
         kernels,
       );
+      this.#engine.keepsBatches = true;
       this.#members = SharedTableReader.of(kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
       this.#driver.watchesForCrashes = true;
@@ -401,8 +402,9 @@ export class NodeRuntime {
     if (this.#events.length === 0) return;
     const events = this.#events;
     this.#events = [];
-    // Do this last: inline, the program's listeners run here, and one that throws must not stop the clock.
+    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not stop the clock.
     this.#outbox.push(events);
+    this.#operatorWarnings.noteDropped(this.#outbox.stats.messagesDropped);
   }
 
   #publishArenas(): void {

@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { countEntries, entriesOf } from '../../wire/batch.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
@@ -37,6 +38,8 @@ const FULL = 'too many broadcasts are under way; wait for one of them';
 /** Arguments of the command `send`. */
 export interface BroadcastRequest {
   readonly data: Uint8Array;
+  /** The data is a batch of messages (wire/batch.ts). Default false. */
+  readonly isBatch?: boolean;
   readonly wantsReport: boolean;
   /** Each member gets our messages with this option in the order in which we send them. Default false. */
   readonly isOrdered?: boolean;
@@ -56,7 +59,8 @@ export interface TreeAskRequest extends TreeRequest {
 }
 
 export interface BroadcastCommands {
-  send: { args: BroadcastRequest; answer: BroadcastResult | undefined };
+  /** A batch whose messages had to travel one by one has a result for each. */
+  send: { args: BroadcastRequest; answer: BroadcastResult | BroadcastResult[] | undefined };
   ask: { args: TreeAskRequest; answer: Tally };
   agreement: { args: { readonly timeoutMs: number }; answer: Agreement };
   answer: { args: TreeAnswerRequest; answer: undefined };
@@ -110,6 +114,7 @@ export class Broadcast implements Layer {
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
       random: () => Math.floor(port.random() * 2 ** 32),
+      mayBatch: () => port.allReadBatches(false),
       begin: (message) => this.#begin(message),
       progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
       // For the leaves of this member: the parts are not put together here.
@@ -127,7 +132,8 @@ export class Broadcast implements Layer {
   command(nowMs: number, ...call: AnyCommand): void {
     const [name, args, answer] = call as Command<BroadcastCommands>;
     this.#nowMs = nowMs;
-    if (name === 'send') this.#send(args, answer);
+    if (name === 'send' && args.isBatch) this.#sendBatch(args, answer);
+    else if (name === 'send') this.#send(args, answer);
     else if (name === 'ask') {
       const { timeoutMs, ...request } = args;
       this.#ask(request, timeoutMs, answer);
@@ -145,10 +151,23 @@ export class Broadcast implements Layer {
     this.#endTurn();
   }
 
-  #send(
-    { data, wantsReport, isOrdered = false, leaf }: BroadcastRequest,
-    answer: (result: BroadcastResult | Error | undefined) => void,
-  ): void {
+  #sendBatch(request: BroadcastRequest, answer: (result: BroadcastCommands['send']['answer'] | Error) => void): void {
+    const count = countEntries(request.data);
+    if (count === 0) answer(new Error('the batch is malformed'));
+    else if (this.#port.allReadBatches(false)) this.#post(request, count, answer);
+    else {
+      const results: BroadcastResult[] = [];
+      let left = count;
+      for (const [index, data] of entriesOf(request.data).entries())
+        this.#post({ ...request, data }, 0, (result) => {
+          if (result) results[index] = result;
+          if (--left === 0) answer(result && results);
+        });
+    }
+  }
+
+  #send(request: BroadcastRequest, answer: (result: BroadcastResult | Error | undefined) => void): void {
+    const { data, leaf } = request;
     if (leaf) {
       // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
       // member gets it once. It is network input, so it is refused rather than queued.
@@ -157,11 +176,18 @@ export class Broadcast implements Layer {
         this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>
           answer({ ...tally, lostZones: [] }),
         );
-      return;
-    }
+    } else this.#post(request, 0, answer);
+  }
+
+  #post(
+    { data, wantsReport, isOrdered = false }: BroadcastRequest,
+    batched: number,
+    answer: (result: BroadcastResult | undefined) => void,
+  ): void {
     const { zones } = this.#port;
     this.#outgoing.send({
       data,
+      batched,
       wantsReport,
       isOrdered,
       started: () => {

@@ -1,5 +1,6 @@
 import { ByteReader } from '../../util/byte-reader.ts';
 import { bytesOf } from '../../util/bytes.ts';
+import { countEntries } from '../../wire/batch.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
@@ -21,6 +22,7 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  *   position, which loses its last 9.
  * - Parts, and all that does not fit in a packet, go by stream and are never compressed. The request whether a member
  *   has all parts has the message's id as its text.
+ * - A batch (wire/batch.ts) is the data of a message with its flag. It goes only to members that announce MESSAGING_BIT.
  * - A requested message comes at level 12, which nobody forwards.
  * - A member without the layer gets a rumor with the same id, or a user message.
  */
@@ -50,6 +52,8 @@ const FLAG_REQUEST = 2;
 const FLAG_PART = 4;
 /** The message has a place in the order of its sender. */
 const FLAG_ORDERED = 8;
+/** The data is a batch of messages. */
+const FLAG_BATCH = 16;
 const PLACE_BYTES = 6;
 
 export interface TreeMessage {
@@ -66,6 +70,7 @@ export interface TreeMessage {
   readonly wantsReport: boolean;
   readonly isRequest: boolean;
   readonly isPart: boolean;
+  readonly isBatch?: boolean;
   /** If undefined, the message does not wait for an earlier one. */
   readonly place: Place | undefined;
   /** How long the sender waits for an ack, ms. */
@@ -114,11 +119,12 @@ export function encodeMessage(message: Omit<TreeMessage, 'kind'>): Uint8Array {
   return out.text(origin).bytes(data).finish();
 }
 
-function flagsOf({ wantsReport, isRequest, isPart, place }: Omit<TreeMessage, 'kind'>): number {
+function flagsOf({ wantsReport, isRequest, isPart, isBatch, place }: Omit<TreeMessage, 'kind'>): number {
   return (
     (wantsReport ? FLAG_REPORT : 0) |
     (isRequest ? FLAG_REQUEST : 0) |
     (isPart ? FLAG_PART : 0) |
+    (isBatch ? FLAG_BATCH : 0) |
     (place ? FLAG_ORDERED : 0)
   );
 }
@@ -156,6 +162,7 @@ function parseMessage(input: ByteReader, header: Header): TreeMessage | undefine
     wantsReport: (flags & FLAG_REPORT) !== 0,
     isRequest: (flags & FLAG_REQUEST) !== 0,
     isPart: (flags & FLAG_PART) !== 0,
+    isBatch: (flags & FLAG_BATCH) !== 0,
     waitMs: Math.min(WAIT_MS_MAX, waitMs),
     timeMs,
     avoided: Array.from({ length: count }, () => input.u32()),
@@ -163,7 +170,8 @@ function parseMessage(input: ByteReader, header: Header): TreeMessage | undefine
     origin: input.text(),
     data: input.rest(),
   };
-  return input.ok ? message : undefined;
+  const isBadBatch = message.isBatch && (message.isRequest || message.isPart || countEntries(message.data) === 0);
+  return input.ok && !isBadBatch ? message : undefined;
 }
 
 function parseReport(input: ByteReader, header: Header): Report | undefined {

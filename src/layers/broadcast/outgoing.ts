@@ -4,6 +4,7 @@ import { COMBINE } from './combine.ts';
 import { idOf } from './id.ts';
 import { PACKET_BYTES_MAX, type Place, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedSender } from './order.ts';
+import { Parcel, type Post } from './parcel.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
 import type { Relay } from './relay.ts';
 import { ASKED, encodeRequest, type TreeRequest } from './request.ts';
@@ -12,6 +13,7 @@ import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 
 /** Messages that start in one turn, so that the engine's timers and sockets get their time. */
 const STARTS_PER_TURN = 16;
+const QUEUES = ['packet', 'stream', 'ordered'] as const;
 
 export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> & Partial<TreeMessage>;
 
@@ -19,6 +21,8 @@ export interface OutgoingPort {
   readonly nowMs: () => number;
   /** A random u32. */
   readonly random: () => number;
+  /** True when all members that get our messages read batches. */
+  readonly mayBatch: () => boolean;
   /** Sends a message along its tree. */
   readonly begin: (message: OwnMessage) => Relay;
   /** So many bytes of a long message have reached the members. */
@@ -27,22 +31,13 @@ export interface OutgoingPort {
   readonly uploaded: (id: string, data: Uint8Array) => void;
 }
 
-/** A broadcast of this member's program. */
-export interface Post {
-  readonly data: Uint8Array;
-  readonly wantsReport: boolean;
-  readonly isOrdered: boolean;
-  /** It has left the queue. */
-  readonly started: () => void;
-  readonly finished: (tally: Tally) => void;
-}
-
 /** Sends the next piece of a message. Returns true when it was the last one. */
 type Job = () => boolean;
 
 /**
  * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets
- * and those on streams have separate windows, so a long message does not delay short ones.
+ * and those on streams have separate windows, so a long message does not delay short ones. Messages that wait for
+ * the same window leave as one batch.
  */
 export class Outgoing {
   readonly #port: OutgoingPort;
@@ -51,7 +46,9 @@ export class Outgoing {
   readonly #byPacket = new Fifo<Job>();
   readonly #byStream = new Fifo<Job>();
   /** Ordered messages. Only the first one is also in one of the two other queues. */
-  readonly #ordered = new Fifo<Post>();
+  readonly #ordered = new Fifo<Parcel>();
+  /** The last parcel of each of the three queues. */
+  readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   readonly #places = new OrderedSender();
   /** Of the ids of our messages. */
   #bootId: number | undefined;
@@ -73,8 +70,16 @@ export class Outgoing {
   }
 
   send(post: Post): void {
-    if (post.isOrdered) this.#ordered.push(post);
-    if (!post.isOrdered || this.#ordered.size === 1) this.#enqueue(post);
+    const queue = post.isOrdered ? 'ordered' : post.data.length > PACKET_BYTES_MAX ? 'stream' : 'packet';
+    const last = this.#last[queue];
+    if (last?.hasRoomFor(post) && this.#port.mayBatch()) {
+      last.add(post);
+      return;
+    }
+    const parcel = new Parcel(post);
+    this.#last[queue] = parcel;
+    if (post.isOrdered) this.#ordered.push(parcel);
+    if (!post.isOrdered || this.#ordered.size === 1) this.#enqueue(parcel);
   }
 
   ask(request: TreeRequest, timeoutMs: number, finished: (tally: Tally) => void): void {
@@ -102,24 +107,32 @@ export class Outgoing {
     this.dueMs = nowMs + 1;
   }
 
-  #enqueue(post: Post): void {
-    const { data, wantsReport, finished } = post;
-    if (data.length > PART_BYTES) {
-      this.#byStream.push(this.#upload(post));
+  #enqueue(parcel: Parcel): void {
+    if (parcel.length > PART_BYTES) {
+      this.#byStream.push(this.#upload(parcel));
       return;
     }
-    (data.length > PACKET_BYTES_MAX ? this.#byStream : this.#byPacket).push(() => {
-      const place = this.#placeOf(post);
-      this.#begin({ id: this.#nextId(), data, wantsReport, place }, finished);
-      post.started();
-      this.#admitNextAfter(post);
+    const isShort = parcel.length <= PACKET_BYTES_MAX;
+    if (isShort) parcel.bytesMax = PACKET_BYTES_MAX;
+    (isShort ? this.#byPacket : this.#byStream).push(() => {
+      const { wantsReport, isBatch, finished } = parcel;
+      const place = this.#placeOf(parcel);
+      this.#begin({ id: this.#nextId(), data: this.#seal(parcel), wantsReport, isBatch, place }, finished);
+      parcel.started();
+      this.#admitNextAfter(parcel);
       return true;
     });
   }
 
+  /** Ends the growth of a parcel, and returns its data. */
+  #seal(parcel: Parcel): Uint8Array {
+    for (const queue of QUEUES) if (this.#last[queue] === parcel) this.#last[queue] = undefined;
+    return parcel.encode();
+  }
+
   /** Sends a message in parts, then asks all members whether they have it. */
-  #upload(post: Post): Job {
-    const { data } = post;
+  #upload(parcel: Parcel): Job {
+    const data = this.#seal(parcel);
     const total = partCount(data.length);
     let [firstCount, sent, done] = [0, 0, 0];
     let place: Place | undefined;
@@ -131,16 +144,16 @@ export class Outgoing {
       this.ask(
         { kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(id) },
         REPORT_MS,
-        post.finished,
+        parcel.finished,
       );
       // Receivers wait only some seconds for an earlier message, and an upload may take minutes.
-      this.#admitNextAfter(post);
+      this.#admitNextAfter(parcel);
     };
     return () => {
       if (sent === 0) {
         firstCount = this.#count;
-        place = this.#placeOf(post);
-        post.started();
+        place = this.#placeOf(parcel);
+        parcel.started();
       }
       const part = encodePart(data, firstCount, sent++);
       this.#begin({ id: this.#nextId(), data: part, wantsReport: true, isPart: true, place }, onPartDone);
@@ -162,14 +175,14 @@ export class Outgoing {
     });
   }
 
-  #admitNextAfter({ isOrdered }: Post): void {
+  #admitNextAfter({ isOrdered }: Parcel): void {
     if (!isOrdered) return;
     this.#ordered.shift();
     const next = this.#ordered.first;
     if (next) this.#enqueue(next);
   }
 
-  #placeOf({ isOrdered }: Post): Place | undefined {
+  #placeOf({ isOrdered }: Parcel): Place | undefined {
     return isOrdered ? this.#places.next(this.#port.nowMs(), this.#count) : undefined;
   }
 

@@ -119,12 +119,12 @@ export class Receiver {
   /** Passes a message to the program, now or after earlier ones. `done` learns whether the program has it. */
   #deliver(
     nowMs: number,
-    { origin, place }: TreeMessage,
+    { origin, place, isBatch = false }: TreeMessage,
     id: string,
     data: Uint8Array,
     done: (isDelivered: boolean) => void,
   ): void {
-    const pass = (): void => done(this.#pass(id, origin, data));
+    const pass = (): void => done(this.#pass(id, origin, data, isBatch));
     if (place === undefined) pass();
     else if (!this.#ordered.add(nowMs, id, place, data.length, pass)) {
       this.#port.refuse();
@@ -132,11 +132,14 @@ export class Receiver {
     }
   }
 
-  #pass(id: string, origin: string, data: Uint8Array): boolean {
+  #pass(id: string, origin: string, data: Uint8Array, isBatch: boolean): boolean {
     // The program that sent a message gets no event for it.
     const queue = origin === this.#port.self.name ? undefined : this.#queue;
     const hasCapacity = queue?.reserve(data) ?? true;
-    if (!this.#port.deliverBroadcast(id, origin, data)) queue?.cancel(data);
+    const isPassed = isBatch
+      ? this.#port.deliverBatch(id, origin, data)
+      : this.#port.deliverBroadcast(id, origin, data);
+    if (!isPassed) queue?.cancel(data);
     return hasCapacity;
   }
 

@@ -1,4 +1,5 @@
 import type { LayerPort, MemberRef, Places } from '../../protocol/layer.ts';
+import { entriesOf, entryIdOf } from '../../wire/batch.ts';
 import { isPlausible } from './combine.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf, siblings } from './interval.ts';
 import {
@@ -151,7 +152,7 @@ export class Relay {
   repeatTo(nowMs: number, member: MemberRef): void {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
-    if (!message.isRequest)
+    if (!message.isRequest && this.#isReadBy(member))
       this.#parts.port.send(member, encodeMessage(message), { isReliable: this.isLong, isDense: true });
   }
 
@@ -320,7 +321,7 @@ export class Relay {
     for (const i of inTurn(places, interval, this.id)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
       const member = places.member(i);
-      if (task.asked.some((one) => one.member === member)) continue;
+      if (!this.#isReadBy(member) || task.asked.some((one) => one.member === member)) continue;
       if (!task.isWrittenOff && this.#isLost(member)) continue;
       this.#send(nowMs, task, member, interval.level);
       return;
@@ -348,7 +349,7 @@ export class Relay {
 
   #send(nowMs: number, task: Task, to: MemberRef, level: number): void {
     const { port } = this.#parts;
-    if (!port.has(to)) {
+    if (!port.has(to) || !this.#isReadBy(to)) {
       this.#sendPlain(to);
       this.#finish(task, UNCONFIRMED);
       return;
@@ -361,13 +362,15 @@ export class Relay {
     const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const body = encodeMessage({ ...this.#message, level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided });
-    if (!this.isLong) {
+    // Short messages must not depend on TCP because they were sent in a batch.
+    if (!this.isLong || (this.#message.isBatch && asked.hasStreamFailed)) {
       port.send(to, body, { isDense: true });
       return;
     }
     asked.isStreaming = true;
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
+      asked.hasStreamFailed = problem !== undefined;
       // If its ack is lost, a request is cheaper than the message.
       if (problem === undefined) asked.isWorking = true;
     };
@@ -390,11 +393,18 @@ export class Relay {
     return [...passedOn, ...own].slice(-AVOIDED_MAX);
   }
 
+  /** The sender of a batch may not have known of a member that cannot read it. */
+  #isReadBy(member: MemberRef): boolean {
+    return !this.#message.isBatch || this.#parts.port.readsBatches(member);
+  }
+
   /** Members without this layer get what fits in a packet. They answer no requests. */
   #sendPlain(to: MemberRef): void {
-    const { origin, data, isRequest, isPart } = this.#message;
-    if (!isRequest && !isPart && data.length <= PLAIN_BYTES_MAX)
-      this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
+    const { origin, data, isRequest, isPart, isBatch } = this.#message;
+    if (isRequest || isPart) return;
+    for (const [index, entry] of (isBatch ? entriesOf(data) : [data]).entries())
+      if (entry.length <= PLAIN_BYTES_MAX)
+        this.#parts.port.sendPlainBroadcast(to, entryIdOf(this.id, index), origin, entry);
   }
 
   /** `to`: from whom we expect an answer; if undefined, from a member near us. */

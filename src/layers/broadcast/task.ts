@@ -14,6 +14,8 @@ export interface Asked {
   unanswered: number;
   /** A stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
   isStreaming: boolean;
+  /** The last stream with the message has failed. */
+  hasStreamFailed?: boolean;
 }
 
 /** An interval, or a single member, that we have to see to. */

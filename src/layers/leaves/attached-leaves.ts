@@ -150,9 +150,15 @@ export class AttachedLeaves {
 
   /** Passes a broadcast on to the leaves. */
   addUpdate(nowMs: number, bootId: number, count: number, origin: string, data: Uint8Array): void {
-    this.#log.add({ atMs: nowMs, bootId, count, origin, data });
-    this.dueMs = Math.min(this.dueMs, this.#log.dueMs);
-    for (const leaf of this.#bySession.values()) if (leaf.isEager) this.#behind.add(leaf);
+    const log = this.#log;
+    log.firstUnsent = Number.POSITIVE_INFINITY;
+    for (const leaf of this.#bySession.values()) {
+      if (!leaf.isEager) continue;
+      this.#behind.add(leaf);
+      log.firstUnsent = Math.min(log.firstUnsent, leaf.sent + 1);
+    }
+    log.add({ atMs: nowMs, bootId, count, origin, data });
+    this.dueMs = Math.min(this.dueMs, log.dueMs);
     this.#passOn(nowMs);
   }
 

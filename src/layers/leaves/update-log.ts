@@ -1,9 +1,12 @@
+import { Fifo } from '../../util/fifo.ts';
 import { idOf } from '../broadcast/id.ts';
 import { encodeFrame, FRAME, textField, words } from './message.ts';
 
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */
 export const UPDATES_MAX = 4096;
 export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
+/** So many are kept while a leaf has not been sent them: batches arrive much faster than a leaf takes messages. */
+export const UPDATES_UNSENT_MAX = 131_072;
 /** Within this time, a leaf that has lost both core members has found others, ms. */
 export const UPDATE_MS = 30_000;
 
@@ -20,21 +23,23 @@ export interface LoggedUpdate {
 
 /** The last broadcasts, numbered from 1 up. */
 export class UpdateLog {
-  #updates: LoggedUpdate[] = [];
+  readonly #updates = new Fifo<LoggedUpdate>();
   /** By their ids. */
   readonly #numbers = new Map<string, number>();
   #bytes = 0;
   /** Number of the last one. */
   last = 0;
+  /** Number of the first one that a leaf is still to be sent. */
+  firstUnsent = Number.POSITIVE_INFINITY;
 
   /** Number of the first one that is still there. */
   get first(): number {
-    return this.last - this.#updates.length + 1;
+    return this.last - this.#updates.size + 1;
   }
 
   /** When the oldest one may be forgotten. */
   get dueMs(): number {
-    const [oldest] = this.#updates;
+    const oldest = this.#updates.first;
     return oldest ? oldest.atMs + UPDATE_MS : Number.POSITIVE_INFINITY;
   }
 
@@ -46,25 +51,25 @@ export class UpdateLog {
   }
 
   forget(nowMs: number): void {
-    let over = 0;
-    for (const { atMs, bootId, count, data } of this.#updates) {
-      const isFull = this.#updates.length - over > UPDATES_MAX || this.#bytes > UPDATE_BYTES_MAX;
-      if (!isFull && nowMs - atMs < UPDATE_MS) break;
-      this.#bytes -= data.length;
-      this.#numbers.delete(idOf(bootId, count));
-      over++;
+    for (let oldest = this.#updates.first; oldest; oldest = this.#updates.first) {
+      const countMax = this.first < this.firstUnsent ? UPDATES_MAX : UPDATES_UNSENT_MAX;
+      const isFull = this.#updates.size > countMax || this.#bytes > UPDATE_BYTES_MAX;
+      if (!isFull && nowMs - oldest.atMs < UPDATE_MS) break;
+      this.#bytes -= oldest.data.length;
+      this.#numbers.delete(idOf(oldest.bootId, oldest.count));
+      this.#updates.shift();
     }
-    if (over > 0) this.#updates = this.#updates.slice(over);
   }
 
   at(number: number): LoggedUpdate | undefined {
-    return this.#updates[number - this.first];
+    return this.#updates.at(number - this.first);
   }
 
   /** Number of the last one before this time. */
   before(ms: number): number {
-    const index = this.#updates.findIndex(({ atMs }) => atMs >= ms);
-    return index < 0 ? this.last : this.first + index - 1;
+    let number = this.last;
+    while ((this.at(number)?.atMs ?? Number.NEGATIVE_INFINITY) >= ms) number--;
+    return number;
   }
 
   numberOf(id: string): number | undefined {

@@ -14,9 +14,9 @@ export function encodeFrame(topic: string, data: Uint8Array): Uint8Array {
   return concatBytes([Uint8Array.of(name.length), name, data]);
 }
 
-export function isFrame(bytes: Uint8Array): boolean {
-  const length = bytes[0] ?? 0;
-  return length > 0 && length < bytes.length;
+export function isFrame(bytes: Uint8Array, start = 0, end = bytes.length): boolean {
+  const length = bytes[start] ?? 0;
+  return length > 0 && length < end - start;
 }
 
 /** Returns undefined when the frame is invalid. The data is a view of `bytes`. */

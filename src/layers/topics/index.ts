@@ -1,5 +1,6 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
+import { countEntries } from '../../wire/batch.ts';
 import { Broadcast, type BroadcastCommands, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
 import type { ProgramQueue } from '../broadcast/receiver.ts';
@@ -92,6 +93,10 @@ class Topics implements Layer {
 /** The port of the tree. It passes broadcasts to the program as events of this layer, and to nobody else. */
 function treePortOf(port: LayerPort): LayerPort {
   const seen = new RecentIds(TOPIC_IDS_MAX);
+  const isNew = (id: string, origin: string, isValid: boolean): boolean => {
+    if (!isValid) port.refuse();
+    return isValid && origin !== port.self.name && seen.add(id);
+  };
   return {
     ...port,
     get self(): MemberRef {
@@ -99,13 +104,15 @@ function treePortOf(port: LayerPort): LayerPort {
     },
     emit: (body, from) => port.emit(encodeTopicEvent('tree', body), from),
     sendPlainBroadcast: () => {},
+    // Members without topics get none of these messages.
+    allReadBatches: () => port.allReadBatches(true),
+    deliverBatch: (id, origin, batch) => {
+      if (!isNew(id, origin, countEntries(batch, (start, end) => isFrame(batch, start, end)) > 0)) return false;
+      port.emitBatch(batch, origin);
+      return true;
+    },
     deliverBroadcast: (id, origin, frame) => {
-      if (origin === port.self.name) return false;
-      if (!isFrame(frame)) {
-        port.refuse();
-        return false;
-      }
-      if (!seen.add(id)) return false;
+      if (!isNew(id, origin, isFrame(frame))) return false;
       // The origin may have joined a moment ago, so it need not be in our table. Events carry only its name.
       port.emit(frame, { name: origin, address: port.self.address });
       return true;

@@ -1,3 +1,4 @@
+import { entriesOf } from '../../wire/batch.ts';
 import { type GossipEvent, type MemberEvent, ROW_EVENTS } from './types.ts';
 
 const NAMES: ReadonlySet<string> = new Set(ROW_EVENTS);
@@ -13,4 +14,29 @@ export function isMemberEvent(event: GossipEvent): event is MemberEvent {
  */
 export function payloadBytes(event: GossipEvent): number {
   return 'payload' in event ? event.payload.length : 0;
+}
+
+type PayloadEvent = Extract<GossipEvent, { readonly payload: Uint8Array }>;
+
+export function isBatchEvent(event: GossipEvent): event is PayloadEvent & { readonly isBatch: true } {
+  return (event as PayloadEvent).isBatch === true;
+}
+
+/** The events that a batch stands for. */
+export function splitBatch(event: PayloadEvent): GossipEvent[] {
+  const { from } = event;
+  const entries = entriesOf(event.payload);
+  if (event.type === 'layer') return entries.map((payload) => ({ type: 'layer', layer: event.layer, from, payload }));
+  return entries.map((payload) => ({ type: 'message', from, address: event.address, payload, via: event.via }));
+}
+
+/** The same events, with each batch split. */
+export function withoutBatches(events: readonly GossipEvent[]): readonly GossipEvent[] {
+  if (!events.some(isBatchEvent)) return events;
+  const all: GossipEvent[] = [];
+  for (const event of events) {
+    if (isBatchEvent(event)) all.push(...splitBatch(event));
+    else all.push(event);
+  }
+  return all;
 }

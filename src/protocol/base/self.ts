@@ -140,5 +140,5 @@ export class Self {
 
 /** One bit for each layer. */
 function layerBits(layers: readonly LayerSetup[]): number {
-  return layers.reduce((bits, { kind }) => (bits | (1 << kind.id)) >>> 0, 0);
+  return layers.reduce((bits, { kind }) => (bits | ((1 << kind.id) | (kind.abilities ?? 0))) >>> 0, 0);
 }

@@ -48,13 +48,22 @@ export type GossipEvent =
       readonly payload: Uint8Array;
       /** 'packet' and 'stream' messages were sent to us, a 'broadcast' was spread by gossip. */
       readonly via: 'packet' | 'stream' | 'broadcast';
+      /** @internal The payload is a batch, and the event stands for one event per message (splitBatch()). */
+      readonly isBatch?: boolean;
     }
   | { readonly type: 'reachability'; readonly state: ReachabilityState }
   /** A living member gets no packets from us or we none from it, or it takes none of our connections. */
   | { readonly type: 'unreached'; readonly name: string; readonly by: 'packet' | 'stream' }
   | { readonly type: 'probe'; readonly member: MemberInfo; readonly rttMs: number }
   /** An event from the layer of this name. `from` is the member that caused it, '' when there is none. */
-  | { readonly type: 'layer'; readonly layer: string; readonly from: string; readonly payload: Uint8Array }
+  | {
+      readonly type: 'layer';
+      readonly layer: string;
+      readonly from: string;
+      readonly payload: Uint8Array;
+      /** @internal As in a 'message' event. */
+      readonly isBatch?: boolean;
+    }
   /** A layer threw while it handled a message of this member. The message was dropped. */
   | { readonly type: 'layerFault'; readonly layer: string; readonly from: string; readonly reason: string }
   /** A layer threw or blocked the engine's thread for too long. It is not called again. */

@@ -2,7 +2,7 @@ import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesOf, concatBytes, keepable } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { EXT, STATUS } from '../../wire/constants.ts';
+import { EXT, MESSAGING_BIT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
@@ -53,6 +53,7 @@ export interface LayerCarrier extends ZoneActions {
   send(slot: number, message: Uint8Array, options: SendOptions): void;
   /** Passes a broadcast to the program. Returns false when it had already arrived. */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
+  deliverBatch: LayerPort['deliverBatch'];
   /** Sends a broadcast to a member that does not have the layer `broadcast`. */
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
   /** As LayerPort.sendOnSlices(), with the id byte in front of each body. */
@@ -478,6 +479,7 @@ export class Layers {
   #port(running: Running): LayerPort {
     const { config, emit, prng, members, stats, timers } = this.#context;
     const refs = this.#refs;
+    const readsBatches = (slot: number): boolean => (members.layers(slot) & MESSAGING_BIT) !== 0;
     return {
       zones: this.#zones,
       get self(): MemberRef {
@@ -516,6 +518,16 @@ export class Layers {
         (slot) => this.#has(running, slot),
       ),
       deliverBroadcast: (id, origin, payload) => this.#carrier.deliverBroadcast(id, origin, payload),
+      deliverBatch: this.#carrier.deliverBatch,
+      readsBatches: (member) => refs.slotOf(member) >= 0 && readsBatches(refs.slotOf(member)),
+      allReadBatches: (ofLayer) =>
+        members
+          .slots()
+          .every(
+            (slot) =>
+              readsBatches(slot) || members.status(slot) > STATUS.suspect || (ofLayer && !this.#has(running, slot)),
+          ),
+      emitBatch: (payload, from) => emit({ type: 'layer', layer: running.kind.name, from, payload, isBatch: true }),
       sendPlainBroadcast: (to, id, origin, payload) => {
         const slot = refs.slotOf(to);
         if (slot >= 0) this.#carrier.sendPlainBroadcast(slot, id, origin, payload);

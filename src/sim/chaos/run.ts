@@ -89,7 +89,8 @@ export class ChaosRun {
       const awake = [...this.#processes.values()].filter(({ pausedUntilMs }) => pausedUntilMs < testbed.nowMs);
       if (awake.length > 0) {
         const { processId } = this.#workload.pick(awake);
-        testbed.perform(nameOf(processId), this.#workload.next(processId, this.#processIds()));
+        for (const operation of this.#workload.next(processId, this.#processIds()))
+          testbed.perform(nameOf(processId), operation);
       }
       await testbed.wait(Math.min(everyMs, endMs - testbed.nowMs));
     }

@@ -4,6 +4,8 @@ import type { Operation } from './program.ts';
 
 /** Sizes of broadcasts: most fit into a packet, and the last travels in parts. */
 const BROADCAST_BYTES = [0, 0, 0, 0, 0, 0, 0, 900, 900, 20_000] as const;
+/** Broadcasts in one turn. From the second on they travel as a batch. */
+const BURSTS = [1, 1, 1, 1, 3, 6] as const;
 const FIRST_PORT = 8000;
 const PORTS = 1000;
 
@@ -27,17 +29,22 @@ export class Workload {
     return items[this.#random.below(items.length)] as T;
   }
 
-  /** The next operation of `processId`. `processIds` are all running processes. */
-  next(processId: ProcessId, processIds: readonly ProcessId[]): Operation {
+  /** The next operations of `processId`, for one turn. `processIds` are all running processes. */
+  next(processId: ProcessId, processIds: readonly ProcessId[]): Operation[] {
     const roll = this.#random.below(20);
-    if (roll < 7) return this.#write(processId);
-    if (roll < 8) return { kind: 'count' };
-    if (roll < 11) return { kind: 'ask', id: this.#id(processId) };
+    if (roll < 7) return [this.#write(processId)];
+    if (roll < 8) return [{ kind: 'count' }];
+    if (roll < 11) return [{ kind: 'ask', id: this.#id(processId) }];
     if (roll < 15)
-      return { kind: 'broadcast', id: this.#id(processId), bytes: this.pick(BROADCAST_BYTES), isOrdered: roll < 13 };
+      return Array.from({ length: this.pick(BURSTS) }, () => ({
+        kind: 'broadcast',
+        id: this.#id(processId),
+        bytes: this.pick(BROADCAST_BYTES),
+        isOrdered: roll < 13,
+      }));
     if (roll < 19)
-      return { kind: 'send', id: this.#id(processId), to: [nameOf(this.pick(processIds))], isReliable: roll < 17 };
-    return this.register(processId);
+      return [{ kind: 'send', id: this.#id(processId), to: [nameOf(this.pick(processIds))], isReliable: roll < 17 }];
+    return [this.register(processId)];
   }
 
   register(processId: ProcessId): Operation {

@@ -1,0 +1,102 @@
+import { encodeFrame } from '../../layers/topics/frame.ts';
+import { concatBytes } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
+import { BATCH_BYTES_MAX, BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, writeEntry } from '../../wire/batch.ts';
+import { type BroadcastMode, type BroadcastOptions, broadcastOptions, type Delivery } from '../bridge/delivery.ts';
+import { dataArgument, topicArgument } from '../input/arguments.ts';
+
+const NO_BYTES = new Uint8Array(0);
+
+type Results = Delivery | Delivery[];
+type Send = (data: Uint8Array, mode: BroadcastMode) => Promise<Results>;
+
+interface Batch {
+  readonly mode: BroadcastMode;
+  readonly results: Promise<Results>;
+  readonly settle: (results: Promise<Results>) => void;
+  count: number;
+  end: number;
+}
+
+/**
+ * The broadcasts of a program, on its thread. The first one of a turn of the event loop goes to the engine at once. The
+ * others are collected, and go there as batches: when one is full, when the options change, and when the turn ends.
+ */
+export class Broadcasts {
+  readonly #clock: Clock;
+  readonly #send: Send;
+  readonly #mayBatch: boolean;
+  /** Holds the open batch. */
+  #buffer: Uint8Array | undefined;
+  #batch: Batch | undefined;
+  #hasSentInTurn = false;
+  /** The last topic, and the bytes in front of its messages. */
+  #topic: unknown;
+  #head: Uint8Array = NO_BYTES;
+
+  constructor(clock: Clock, send: Send, mayBatch: boolean) {
+    this.#clock = clock;
+    this.#send = send;
+    this.#mayBatch = mayBatch;
+  }
+
+  /** Copies the data, so the program may reuse its buffer. Throws ERR_ARGUMENT_INVALID. */
+  send(message: unknown, options: BroadcastOptions): Promise<Delivery> {
+    const [mode, topic] = broadcastOptions(options);
+    const data = dataArgument('data', message);
+    const head = this.#headOf(topic);
+    const bytes = BATCH_ENTRY_BYTES + head.length + data.length;
+    if (this.#batch && !fits(this.#batch, mode, bytes)) this.flush();
+    if (!this.#hasSentInTurn || bytes > BATCH_BYTES_MAX) {
+      this.#planEndOfTurn();
+      return this.#send(concatBytes([head, data]), mode) as Promise<Delivery>;
+    }
+    this.#buffer ??= new Uint8Array(BATCH_BYTES_MAX);
+    this.#batch ??= this.#open(mode);
+    const batch = this.#batch;
+    const index = batch.count++;
+    batch.end = writeEntry(this.#buffer, batch.end, head, data);
+    return batch.results.then((results) => (Array.isArray(results) ? (results[index] as Delivery) : results));
+  }
+
+  /** Passes the open batch to the engine. */
+  flush(): void {
+    const batch = this.#batch;
+    if (!batch || !this.#buffer) return;
+    this.#batch = undefined;
+    const isBatch = batch.count > 1;
+    const data = this.#buffer.slice(isBatch ? 0 : BATCH_ENTRY_BYTES, batch.end);
+    batch.settle(this.#send(data, { ...batch.mode, isBatch }));
+  }
+
+  #open(mode: BroadcastMode): Batch {
+    let settle: Batch['settle'] = () => {};
+    const results = new Promise<Results>((resolve) => {
+      settle = resolve;
+    });
+    return { mode, results: this.#clock.during(results), settle, count: 0, end: 0 };
+  }
+
+  #planEndOfTurn(): void {
+    if (this.#hasSentInTurn || !this.#mayBatch) return;
+    this.#hasSentInTurn = true;
+    this.#clock.soon(() => {
+      this.#hasSentInTurn = false;
+      this.flush();
+    });
+  }
+
+  #headOf(topic: unknown): Uint8Array {
+    if (topic !== this.#topic) {
+      this.#head = topic === undefined ? NO_BYTES : encodeFrame(topicArgument(topic), NO_BYTES);
+      this.#topic = topic;
+    }
+    return this.#head;
+  }
+}
+
+function fits({ mode, count, end }: Batch, next: BroadcastMode, bytes: number): boolean {
+  const isSame =
+    mode.wantsReport === next.wantsReport && mode.isOrdered === next.isOrdered && mode.hasTopic === next.hasTopic;
+  return isSame && count < BATCH_MESSAGES_MAX && end + bytes <= BATCH_BYTES_MAX;
+}

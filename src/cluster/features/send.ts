@@ -1,0 +1,21 @@
+import { AS_IS, BOOLEAN } from '../../util/options.ts';
+import type { RuntimeCommands } from '../bridge/bridge.ts';
+import { booleanArgument, framedArgument, optionsArgument, targetArgument } from '../input/arguments.ts';
+import type { MemberCalls } from './member-calls.ts';
+
+/** `cluster.send()`. A reliable message takes the link if it can, and any other is given to the engine. */
+export function sendMessage(
+  calls: MemberCalls,
+  toEngine: (...args: RuntimeCommands['send']['args']) => Promise<unknown>,
+  to: unknown,
+  data: unknown,
+  options: unknown,
+): Promise<unknown> {
+  const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
+  const target = targetArgument('to', to);
+  const isReliable = booleanArgument('reliable', reliable, false);
+  const bytes = framedArgument('data', data, topic);
+  const hasTopic = topic !== undefined;
+  const send = (message: Uint8Array) => toEngine(target, new Uint8Array(message), isReliable, hasTopic);
+  return isReliable ? calls.send(target, bytes, hasTopic, send) : send(bytes);
+}

@@ -1,0 +1,86 @@
+import { BATCH_BYTES_MAX, BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, writeEntry } from '../../wire/batch.ts';
+import type { Tally } from './tally.ts';
+
+const NO_BYTES = new Uint8Array(0);
+
+/** A broadcast of this member's program, or a batch of them. */
+export interface Post {
+  readonly data: Uint8Array;
+  /** The number of messages when the data is a batch, else 0. */
+  readonly batched: number;
+  readonly wantsReport: boolean;
+  readonly isOrdered: boolean;
+  /** It has left the queue. */
+  readonly started: () => void;
+  readonly finished: (tally: Tally) => void;
+}
+
+/** The posts that travel as one message. While it waits for the window, later posts are added to it. */
+export class Parcel {
+  readonly wantsReport: boolean;
+  readonly isOrdered: boolean;
+  /** Its length may grow up to this. */
+  bytesMax = BATCH_BYTES_MAX;
+  readonly #posts: Post[];
+  /** Of all posts, in the form of a batch. */
+  #bytes: number;
+  #messages: number;
+
+  constructor(post: Post) {
+    this.wantsReport = post.wantsReport;
+    this.isOrdered = post.isOrdered;
+    this.#posts = [post];
+    this.#bytes = bytesInBatch(post);
+    this.#messages = post.batched || 1;
+  }
+
+  get isBatch(): boolean {
+    return this.#messages > 1 || this.#first.batched > 0;
+  }
+
+  get length(): number {
+    return this.isBatch ? this.#bytes : this.#first.data.length;
+  }
+
+  hasRoomFor(post: Post): boolean {
+    return (
+      post.wantsReport === this.wantsReport &&
+      this.#bytes + bytesInBatch(post) <= this.bytesMax &&
+      this.#messages + (post.batched || 1) <= BATCH_MESSAGES_MAX
+    );
+  }
+
+  add(post: Post): void {
+    this.#posts.push(post);
+    this.#bytes += bytesInBatch(post);
+    this.#messages += post.batched || 1;
+  }
+
+  encode(): Uint8Array {
+    if (this.#posts.length === 1) return this.#first.data;
+    const batch = new Uint8Array(this.#bytes);
+    let at = 0;
+    for (const post of this.#posts) {
+      if (post.batched > 0) batch.set(post.data, at);
+      else writeEntry(batch, at, NO_BYTES, post.data);
+      at += bytesInBatch(post);
+    }
+    return batch;
+  }
+
+  started(): void {
+    for (const post of this.#posts) post.started();
+  }
+
+  readonly finished = (tally: Tally): void => {
+    for (const post of this.#posts) post.finished(tally);
+  };
+
+  get #first(): Post {
+    return this.#posts[0] as Post;
+  }
+}
+
+function bytesInBatch({ data, batched }: Post): number {
+  return data.length + (batched > 0 ? 0 : BATCH_ENTRY_BYTES);
+}

@@ -1,0 +1,54 @@
+import type { Address } from '../../util/address.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import { entriesOf, entryIdOf } from '../../wire/batch.ts';
+import type { Rumors } from '../gossip/rumors.ts';
+import type { Context } from '../table/context.ts';
+
+const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
+
+type Arrived = (id: string, origin: string, payload: Uint8Array) => void;
+
+/** Passes the broadcasts of the tree to the layers and to the program, unless gossip has brought them first. */
+export class BroadcastDelivery {
+  readonly #context: Context;
+  readonly #rumors: Rumors;
+  readonly #arrived: Arrived;
+
+  constructor(context: Context, rumors: Rumors, arrived: Arrived) {
+    this.#context = context;
+    this.#rumors = rumors;
+    this.#arrived = arrived;
+  }
+
+  /** Returns false when the message had already arrived. */
+  deliver(id: string, from: string, payload: Uint8Array): boolean {
+    if (!this.#accept(id, from, payload)) return false;
+    this.#emit(from, payload, false);
+    return true;
+  }
+
+  /** Returns false when a message of the batch had already arrived. The others are then passed on one by one. */
+  deliverBatch(id: string, from: string, batch: Uint8Array): boolean {
+    const all = entriesOf(batch);
+    const fresh = all.filter((payload, index) => this.#accept(entryIdOf(id, index), from, payload));
+    if (fresh.length === all.length) this.#emit(from, batch, true);
+    else for (const payload of fresh) this.#emit(from, payload, false);
+    return fresh.length === all.length;
+  }
+
+  #accept(id: string, from: string, payload: Uint8Array): boolean {
+    const isNew = this.#rumors.accept(id, from);
+    if (isNew) this.#arrived(id, from, payload);
+    return isNew;
+  }
+
+  #emit(from: string, payload: Uint8Array, isBatch: boolean): void {
+    const { config, emit, members } = this.#context;
+    // The program that sent it does not receive it.
+    if (from === config.name) return;
+    const slot = members.find(bytesOf(from));
+    const { ip, port } = slot < 0 ? NOWHERE : members.address(slot);
+    const address = { ip: ip.slice(), port };
+    emit({ type: 'message', from, address, payload, via: 'broadcast', ...(isBatch && { isBatch }) });
+  }
+}

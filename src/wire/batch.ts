@@ -1,0 +1,59 @@
+/**
+ * A batch is several broadcasts of one sender that travel as one message:
+ *
+ *   length u16, little-endian | message | length | message ...
+ */
+
+/** Longest batch. It fits into one datagram, beside names, label and encryption. */
+export const BATCH_BYTES_MAX = 60 * 1024;
+/** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */
+export const BATCH_MESSAGES_MAX = 1024;
+/** What a message takes in a batch beside its data. */
+export const BATCH_ENTRY_BYTES = 2;
+
+/** Writes a message that consists of `head` and `data` at this offset. Returns its end. */
+export function writeEntry(batch: Uint8Array, at: number, head: Uint8Array, data: Uint8Array): number {
+  const length = head.length + data.length;
+  batch[at] = length;
+  batch[at + 1] = length >>> 8;
+  batch.set(head, at + BATCH_ENTRY_BYTES);
+  batch.set(data, at + BATCH_ENTRY_BYTES + head.length);
+  return at + BATCH_ENTRY_BYTES + length;
+}
+
+/** The number of messages in a batch; 0 when it is malformed. `isValid` checks the message in [start, end). */
+export function countEntries(batch: Uint8Array, isValid?: (start: number, end: number) => boolean): number {
+  if (batch.length > BATCH_BYTES_MAX) return 0;
+  let count = 0;
+  for (let at = 0; at < batch.length; count++) {
+    const end = endOfEntry(batch, at);
+    if (end > batch.length || count === BATCH_MESSAGES_MAX || isValid?.(at + BATCH_ENTRY_BYTES, end) === false)
+      return 0;
+    at = end;
+  }
+  return count;
+}
+
+/** The messages of a valid batch, as views. */
+export function entriesOf(batch: Uint8Array): Uint8Array[] {
+  const entries: Uint8Array[] = [];
+  for (let at = 0; at < batch.length; ) {
+    const end = endOfEntry(batch, at);
+    entries.push(batch.subarray(at + BATCH_ENTRY_BYTES, end));
+    at = end;
+  }
+  return entries;
+}
+
+/**
+ * The id of a batch's message, for leaves and for members that get it alone: the batch's id, with the index added to
+ * its first two characters.
+ */
+export function entryIdOf(batchId: string, index: number): string {
+  const sum = batchId.charCodeAt(0) + (batchId.charCodeAt(1) << 8) + index;
+  return String.fromCharCode(sum & 255, (sum >>> 8) & 255) + batchId.slice(2);
+}
+
+function endOfEntry(batch: Uint8Array, at: number): number {
+  return at + BATCH_ENTRY_BYTES + (batch[at] as number) + ((batch[at + 1] ?? 0) << 8);
+}
