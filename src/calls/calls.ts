@@ -26,10 +26,12 @@ const SWEEP_MS = 250;
 /** Least time between two warnings, ms. */
 const WARNING_PAUSE_MS = 10_000;
 
-/** What calls need from their Cluster. */
+/** What calls need from their Cluster, or from the driver of an engine. */
 export interface CallsPort {
   readonly name: string;
-  readonly clock: Clock;
+  readonly clock: Omit<Clock, 'wallMs'>;
+  /** Default LINK_IDLE_MS. */
+  readonly idleMs?: number;
   drive(commands: readonly LinkCommand[]): void;
   /** Runs a request of this member to itself in the next pass of the event loop. */
   nextPass(run: () => void): void;
@@ -308,10 +310,10 @@ export class Calls {
   }
 
   #sweep(): void {
-    const { clock } = this.#host;
+    const { clock, idleMs = LINK_IDLE_MS } = this.#host;
     const nowMs = clock.now();
     for (const link of [...this.#current.values()]) {
-      if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
+      if (nowMs - link.usedMs >= idleMs && link.isIdle) this.#close(link, 'the link was idle');
       else if (!link.isOpen && link.isWaiting && nowMs - link.heardMs >= DIAL_MS)
         this.#close(link, 'the link does not open');
       else if (link.isInDoubt && nowMs - link.verifiedMs >= LINK_TIMEOUT_MS) link.retire('the link does not answer');

@@ -4,6 +4,7 @@ import { ANSWER_RATIO } from '../protocol/packets/gate.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import { formatIp } from '../util/address.ts';
 import { MESSAGE, REJECT } from '../wire/constants.ts';
+import { parseHello } from '../wire/link.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLink } from './links/peer-link.ts';
 import type { NodeStreams } from './node-streams.ts';
@@ -108,9 +109,11 @@ export class AcceptedStream {
     );
   }
 
-  #becomeLink(hello: Uint8Array): void {
-    const isFirst = this.#messages === 1 && !this.#isHeard;
-    this.#link = isFirst ? this.#streams.links()?.accept(this.#connection, hello) : undefined;
+  #becomeLink(message: Uint8Array): void {
+    const hello = parseHello(message);
+    if (!hello) this.#streams.engine.noteStreamError(REJECT.malformed, this.#connection.remote);
+    else if (this.#messages === 1 && !this.#isHeard)
+      this.#link = this.#streams.links(hello.kind)?.accept(this.#connection, hello);
     if (!this.#link) {
       this.#abandon();
       return;

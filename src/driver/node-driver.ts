@@ -2,8 +2,10 @@ import type { GossipEngine } from '../protocol/engine.ts';
 import type { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
+import { LINK } from '../wire/link.ts';
 import { AcceptedStream } from './accepted-stream.ts';
 import { CrashWatch } from './crash-watch.ts';
+import { LayerLinks } from './links/layer-links.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { OpenedStream } from './opened-stream.ts';
@@ -22,9 +24,10 @@ export class NodeDriver {
   readonly #streamBytesMax: number;
   /** Created for the first stream, because a process may simulate thousands of nodes. */
   #openStreams: NodeStreams | undefined;
-  /** Without it, links are refused. */
+  /** The program's side of its links. Without it, they are refused. */
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
+  #openLayerLinks: LayerLinks | undefined;
   /** Set it where the end of a process closes its connections. */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
@@ -57,9 +60,10 @@ export class NodeDriver {
     return Math.floor(this.#world.now());
   }
 
-  /** Created for the first link. */
+  /** The links of the program. Created for the first one. */
   get links(): PeerLinks | undefined {
-    if (this.linkOwner && !this.#isStopped) this.#links ??= new PeerLinks(this.engine, this.#world, this.linkOwner);
+    if (this.linkOwner && !this.#isStopped)
+      this.#links ??= new PeerLinks(this.engine, this.#world, LINK.program, this.linkOwner);
     return this.#links;
   }
 
@@ -117,8 +121,10 @@ export class NodeDriver {
     for (let transmit = engine.pollTransmit(); transmit; transmit = engine.pollTransmit())
       world.send(transmit.to, transmit.bytes);
     world.flush();
-    for (let request = engine.pollStream(true); request; request = engine.pollStream(true))
-      new OpenedStream(request, this.#streams);
+    for (let request = engine.pollStream(true); request; request = engine.pollStream(true)) {
+      if (request.link) this.#layerLinks.send(request, request.link);
+      else new OpenedStream(request, this.#streams);
+    }
     if (this.watchesForCrashes) this.#followWatchTarget();
     for (let event = engine.pollEvent(); event; event = engine.pollEvent()) world.onEvent(event);
     const dueMs = engine.pollTimeout();
@@ -134,6 +140,7 @@ export class NodeDriver {
     this.#isStopped = true;
     this.#openStreams?.stop();
     this.#links?.stop();
+    this.#openLayerLinks?.stop();
     this.#watch?.stop();
     this.#tended?.stop();
   }
@@ -145,10 +152,15 @@ export class NodeDriver {
     this.#watch = target && new CrashWatch(target, this.#streams);
   }
 
+  get #layerLinks(): LayerLinks {
+    this.#openLayerLinks ??= new LayerLinks(this.#streams);
+    return this.#openLayerLinks;
+  }
+
   get #streams(): NodeStreams {
     if (!this.#openStreams) {
       this.#openStreams = new NodeStreams(this.engine, this.#world, (step) => this.turn(step), this.#streamBytesMax);
-      this.#openStreams.links = () => this.links;
+      this.#openStreams.links = (kind) => (kind === LINK.layers ? this.#layerLinks.links : this.links);
     }
     return this.#openStreams;
   }

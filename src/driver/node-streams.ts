@@ -1,6 +1,7 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
+import type { LinkKind } from '../wire/link.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLinks } from './links/peer-links.ts';
 import { OwnState } from './own-state.ts';
@@ -12,7 +13,7 @@ import type { NodeWorld } from './world.ts';
 type Turn = <T>(step: (nowMs: number) => T) => T;
 
 /** What streams need from the outside world. */
-type StreamWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs' | 'connect'>;
+type StreamWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs' | 'connect' | 'onLinkFault'>;
 
 /** What all streams of one node share. */
 export class NodeStreams {
@@ -22,8 +23,8 @@ export class NodeStreams {
   readonly budget: StreamBudget;
   readonly ownState: OwnState;
   isStopped = false;
-  /** undefined when no program would answer on a link. */
-  links: () => PeerLinks | undefined = () => undefined;
+  /** undefined when nobody would answer on such a link. */
+  links: (kind: LinkKind) => PeerLinks | undefined = () => undefined;
   readonly pace: Pace;
   /** The watch connections of other members, the oldest first. */
   readonly watchers = new Set<StreamConnection>();

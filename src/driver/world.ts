@@ -28,6 +28,8 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   connect(to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void;
   /** The engine reports an event. */
   onEvent(event: GossipEvent): void;
+  /** A link of the engine was closed because the other side has broken the protocol. */
+  onLinkFault?(fields: object, message: string): void;
   /** Calls NodeDriver.wake(dueMs) when the clock says `dueMs`. Only the latest call counts. */
   wakeAt(dueMs: number): void;
   /** The engine has no more requests in this turn. */

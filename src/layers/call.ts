@@ -2,7 +2,6 @@ import type { AveragingCommands } from './averaging/averaging.ts';
 import type { BroadcastCommands } from './broadcast/index.ts';
 import type { CoordinatesCommands } from './coordinates/coordinates.ts';
 import type { LeavesCommands } from './leaves/index.ts';
-import type { LinksCommands } from './links.ts';
 import type { MapsCommands } from './maps.ts';
 import type { MessagesCommands } from './messages/messages.ts';
 import type { ReportsCommands } from './reports/reports.ts';
@@ -14,7 +13,6 @@ interface LayerCommands {
   broadcast: BroadcastCommands;
   coordinates: CoordinatesCommands;
   leaves: LeavesCommands;
-  links: LinksCommands;
   maps: MapsCommands;
   messages: MessagesCommands;
   reports: ReportsCommands;

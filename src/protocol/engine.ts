@@ -5,6 +5,7 @@ import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { SlicedTask } from '../util/sliced-task.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
+import { openLayerFrame } from '../wire/layer-frame.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
 import { type EngineConfig, inOneShape, validateConfig } from './base/config.ts';
@@ -156,6 +157,14 @@ export class GossipEngine {
   handleStreamReply(nowMs: number, id: number, message: Uint8Array, mayDefer = false): StreamAnswer {
     this.#advance(nowMs);
     return answerOf(this.#parts.streams.reply(id, message), mayDefer, (laterMs) => this.#advance(laterMs));
+  }
+
+  /** @internal Handles the message of a layer that has arrived on this member's link. */
+  handleLayerFrame(nowMs: number, member: string, from: Address, frame: Uint8Array): void {
+    this.#advance(nowMs);
+    const message = openLayerFrame(frame, this.#parts.streamSeal.options);
+    if (typeof message === 'number') this.noteStreamError(-message, from);
+    else this.#parts.layers.receive(nowMs, this.#parts.members.find(bytesOf(member)), message, true);
   }
 
   /** A stream exchange failed. */
@@ -414,6 +423,13 @@ export class GossipEngine {
   member(name: string): MemberInfo | undefined {
     const slot = this.#parts.members.find(bytesOf(name));
     return slot < 0 ? undefined : this.#parts.members.info(slot);
+  }
+
+  /** @internal The layers that both we and a living member announce, as bits. 0 when it is not living. */
+  sharedLayers(name: string): number {
+    const { members, self } = this.#parts;
+    const slot = members.find(bytesOf(name));
+    return slot < 0 || members.status(slot) > STATUS.suspect ? 0 : members.layers(slot) & self.layers;
   }
 
   /** Our own entry. Only after start(). */

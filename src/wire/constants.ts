@@ -96,8 +96,10 @@ export const WATCH_BIT = 0x4000;
  * digests of states and of maps in heartbeats (protocol §24.4, §24.9). It needs no gossip.
  */
 export const REPAIR_BIT = 0x2000;
-/** The bit among a member's layers that says: it reads batches of broadcasts (wire/batch.ts). */
+/** The bit among a member's layers that says: it reads batches (wire/batch.ts), and accepts links of every kind. */
 export const MESSAGING_BIT = 0x1000;
+/** The id of the layer that says: it accepts links. */
+export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */
 export const DIGEST_KEY = 'Hd';
 /** What the accuser has observed. In a dead message these bits take the place of the extension word. */

@@ -8,17 +8,25 @@ import type { Keyring } from './keyring.ts';
  * The bytes of a link (docs/internals/wire.md, "Links"). The initiator sends a hello as an ordinary stream
  * message. The acceptor answers with its nonce. From then on both sides send records.
  *
- *   hello   cd | length u32 | version u8 | nonce 12 B | length u16 | from | to
+ *   hello   cd | length u32 | kind u8 | nonce 12 B | length u16 | from | to
  *   record  flags u8 | length u32 | sequence f64 | credit u32 | data, or its envelope
  *
- * Numbers are big-endian, and the version is 1. The acceptor closes the stream unless the hello's `from` is a live
+ * Numbers are big-endian. The acceptor closes the stream unless the hello's `from` is a live
  * member and `to` is its own name. Each side begins with an empty record, at sequence 0.
  *
  * Encrypted data is an AES-GCM envelope of version 1. Data has at most 256 KiB. A side may send 2 MiB of data, plus the
  * credit that it has received. One that has sent nothing for 2 s sends an empty record.
  */
 
-const VERSION = 1;
+/** What a link carries. All but the first go only to members that announce MESSAGING_BIT. */
+export const LINK = {
+  /** Messages and requests of the programs. */
+  program: 1,
+  /** Messages of layers, which the engines handle. */
+  layers: 2,
+} as const;
+export type LinkKind = (typeof LINK)[keyof typeof LINK];
+
 const HELLO_NONCE_AT = 6;
 const HELLO_NAMES_AT = HELLO_NONCE_AT + NONCE_BYTES + 2;
 const HEAD_BYTES = 17;
@@ -28,6 +36,7 @@ export const RECORD_FLAG = { encrypted: 1, wantsReceipt: 2, receipt: 4 } as cons
 const FLAGS_MAX = 7;
 
 export interface LinkHello {
+  readonly kind: LinkKind;
   readonly nonce: Uint8Array;
   readonly from: string;
   readonly to: string;
@@ -47,24 +56,26 @@ export interface LinkKeys {
   readonly nonces: NonceSource;
 }
 
-export function encodeHello({ nonce, from, to }: LinkHello): Uint8Array {
+export function encodeHello({ kind, nonce, from, to }: LinkHello): Uint8Array {
   const name = bytesOf(from);
   const out = concatBytes([new Uint8Array(HELLO_NAMES_AT), name, bytesOf(to)]);
   const view = new DataView(out.buffer);
   out[0] = MESSAGE.link;
   view.setUint32(1, out.length - 5);
-  out[5] = VERSION;
+  out[5] = kind;
   out.set(nonce, HELLO_NONCE_AT);
   view.setUint16(HELLO_NAMES_AT - 2, name.length);
   return out;
 }
 
-/** undefined when the message is malformed or has another version. */
+/** undefined when the message is malformed or of an unknown kind. */
 export function parseHello(message: Uint8Array): LinkHello | undefined {
   if (message.length < HELLO_NAMES_AT || message.length > HELLO_NAMES_AT + 2 * NAME_BYTES_MAX) return undefined;
   const toAt = HELLO_NAMES_AT + new DataView(message.buffer, message.byteOffset).getUint16(HELLO_NAMES_AT - 2);
-  if (message[5] !== VERSION || toAt >= message.length) return undefined;
+  const kind = Object.values(LINK).find((known) => known === message[5]);
+  if (kind === undefined || toAt >= message.length) return undefined;
   return {
+    kind,
     nonce: message.slice(HELLO_NONCE_AT, HELLO_NONCE_AT + NONCE_BYTES),
     from: textOf(message.subarray(HELLO_NAMES_AT, toAt)),
     to: textOf(message.subarray(toAt)),

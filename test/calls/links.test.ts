@@ -9,7 +9,7 @@ import { textOf } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { encodeHello, RecordWriter } from '../../src/wire/link.ts';
+import { encodeHello, LINK, RecordWriter } from '../../src/wire/link.ts';
 import { collectWarnings } from '../shards/warnings.ts';
 
 const warnings = collectWarnings();
@@ -55,7 +55,9 @@ function streamTo(sim: Simulation, name: string) {
 function openLink(sim: Simulation) {
   const nonce = new Uint8Array(12);
   const stream = streamTo(sim, 'b');
-  stream.feed(atOnce(sim.node('a').engine.sealStream(encodeHello({ nonce, from: 'a', to: 'b' }), true)));
+  stream.feed(
+    atOnce(sim.node('a').engine.sealStream(encodeHello({ kind: LINK.program, nonce, from: 'a', to: 'b' }), true)),
+  );
   const keys = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, nonces: systemNonces() };
   const writer = new RecordWriter(keys, nonce, stream.written[0] as Uint8Array);
   return { stream, write: (data: Uint8Array, flags = 0) => stream.feed(writer.write({ flags, credit: 0, data })) };
@@ -202,7 +204,11 @@ describe('bad input on a link', () => {
     const { sim } = pair();
     const stream = streamTo(sim, 'b');
     const { engine } = sim.node('b');
-    stream.feed(atOnce(engine.sealStream(encodeHello({ nonce: new Uint8Array(12), from: 'x', to: 'b' }), true)));
+    stream.feed(
+      atOnce(
+        engine.sealStream(encodeHello({ kind: LINK.program, nonce: new Uint8Array(12), from: 'x', to: 'b' }), true),
+      ),
+    );
     expect([stream.isDestroyed, stream.written, engine.stats.layerMessagesRefused]).toEqual([true, [], 1]);
   });
 

@@ -14,7 +14,7 @@ import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { encodeHello, type LinkKeys, parseHello, RecordReader, RecordWriter } from '../../src/wire/link.ts';
+import { encodeHello, LINK, type LinkKeys, parseHello, RecordReader, RecordWriter } from '../../src/wire/link.ts';
 
 /** FUZZ_ROUNDS=1000000 is a long run. */
 const ROUNDS = Number(process.env['FUZZ_ROUNDS'] ?? 2000);
@@ -61,7 +61,9 @@ function read(reader: RecordReader, bytes: Uint8Array, prng = new Prng(1)): { go
 
 describe('records', () => {
   test('a hello and a record have the bytes that the wire page describes', () => {
-    expect(toHex(encodeHello({ nonce: OURS, from: 'a', to: 'b' }))).toBe(`cd0000001101${'01'.repeat(12)}00016162`);
+    expect(toHex(encodeHello({ kind: LINK.program, nonce: OURS, from: 'a', to: 'b' }))).toBe(
+      `cd0000001101${'01'.repeat(12)}00016162`,
+    );
     const writer = new RecordWriter(keysOf(), OURS, THEIRS);
     writer.write({ flags: 0, credit: 0, data: new Uint8Array(0) });
     const second = writer.write({ flags: 2, credit: 5, data: Uint8Array.of(9) });
@@ -162,7 +164,7 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
   const writer = new FrameWriter();
   for (const body of bodies) writer.add({ kind: FRAME.request, service: 2, id: 1, body });
   const stream = concatBytes(recordsOf(keys, [writer.take(100), writer.take(1000)]));
-  const hello = encodeHello({ nonce: OURS, from: 'a', to: 'b' });
+  const hello = encodeHello({ kind: LINK.program, nonce: OURS, from: 'a', to: 'b' });
   let parsed = 0;
   for (let round = 0; round < ROUNDS; round++) {
     const bytes = mutate(prng, stream);

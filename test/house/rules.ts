@@ -82,7 +82,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
     rooms: [...PORT, 'kernels/native', 'transport/port'],
     modules: ['node:dgram', 'node:net', 'node:stream'],
   },
-  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state', ...IO_PORTS], modules: [] },
+  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state', 'calls', ...IO_PORTS], modules: [] },
   pool: { rooms: [...PORT, 'kernels/backend', 'wire'], modules: ['node:fs', 'node:module', 'node:url', 'piscina'] },
   cluster: {
     rooms: [

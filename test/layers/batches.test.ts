@@ -75,6 +75,14 @@ describe('the broadcasts of one turn', () => {
     expect(sim.node('n1').messages().sort()).toEqual(texts(10));
   });
 
+  it('without a report arrive although the sender stops as soon as they count as sent', async () => {
+    const sim = together(2, { network: { latency: { kind: 'fixed', ms: 20 } } });
+    await Promise.all(texts(100, 100).map((text) => sim.cluster('n0').broadcast(text, { ack: false })));
+    sim.crash('n0');
+    sim.run(1000);
+    expect(sim.node('n1').messages()).toEqual(texts(100, 100));
+  });
+
   it('reach a member that refuses streams', async () => {
     const sim = together(2);
     sim.node('n1').refusals++;

@@ -136,11 +136,6 @@ export class CommandRunner {
     return !answers.includes(false);
   }
 
-  /** The address of a living member that accepts links. A node without the layer finds none. */
-  findLinkable(member: string): Promise<Address | undefined> {
-    return callLayer(this.#layers, 'links', 'find', member).catch(() => undefined);
-  }
-
   /** Joins through each address, a few at a time. Each answers with everything that it knows. */
   async joinAddresses(addresses: readonly Address[]): Promise<Omit<JoinOutcome, 'onlySelf'>> {
     const left = addresses.entries();

@@ -168,10 +168,7 @@ export class NodeRuntime {
         stop: () => this.stop(),
       });
       this.#commands = commands;
-      this.#driver.linkOwner = {
-        find: (member) => commands.findLinkable(member),
-        deliver: (events) => this.#sink.peerLinks(events),
-      };
+      this.#driver.linkOwner = { deliver: (events) => this.#sink.peerLinks(events) };
       this.#driver.turn((now) => this.#engine.start(now));
       this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
       const { seeds } = this.#rejoiner;
@@ -300,6 +297,7 @@ export class NodeRuntime {
           .catch((error: Error) => this.#operatorWarnings.noteStreamError(error))
           .then(done),
       onEvent: (event) => this.#onEvent(event),
+      onLinkFault: (fields, message) => this.#sink.log('warn', fields, message, 'HEARSAY_LINK_FAULT'),
       wakeAt: (dueMs) => {
         clearTimeout(this.#timer);
         // A timer may fire a fraction of a ms too early for the rounded clock. Then the engine simply asks

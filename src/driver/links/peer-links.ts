@@ -3,9 +3,9 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { atOnce } from '../../util/sliced-task.ts';
-import { REJECT, STATUS } from '../../wire/constants.ts';
+import { LINKS_LAYER, STATUS } from '../../wire/constants.ts';
 import { NONCE_BYTES, systemNonces } from '../../wire/crypto.ts';
-import { encodeHello, type LinkKeys, parseHello } from '../../wire/link.ts';
+import { encodeHello, LINK, type LinkHello, type LinkKeys, type LinkKind } from '../../wire/link.ts';
 import { whyFailed } from '../stream-problems.ts';
 import type { NodeWorld } from '../world.ts';
 import { PeerLink } from './peer-link.ts';
@@ -15,18 +15,18 @@ const TICK_MS = 1000;
 /** A link may be silent for `tcpTimeoutMs`, but at least for two keepalive intervals. */
 const SILENT_TICKS_MIN = 5;
 
-/** The side of the application's thread. */
+/** Whoever has the calls that the links carry. */
 export interface LinkOwner {
-  /** The address of a living member that accepts links. */
-  find(member: string): Promise<Address | undefined>;
-  /** Gets the events of one pass of the event loop. */
   deliver(events: readonly LinkEvent[]): void;
 }
 
-/** All links of one node, on the engine's thread. */
+export type LinkWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'connect' | 'onLinkFault'>;
+
+/** The links of one kind of a node, on the engine's thread. */
 export class PeerLinks {
   readonly #engine: GossipEngine;
-  readonly #world: Pick<NodeWorld, 'soon' | 'after' | 'connect'>;
+  readonly #world: LinkWorld;
+  readonly #kind: LinkKind;
   readonly #owner: LinkOwner;
   readonly #keys: LinkKeys;
   readonly #links = new Map<number, PeerLink>();
@@ -38,7 +38,8 @@ export class PeerLinks {
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(engine: GossipEngine, world: Pick<NodeWorld, 'soon' | 'after' | 'connect'>, owner: LinkOwner) {
+  constructor(engine: GossipEngine, world: LinkWorld, kind: LinkKind, owner: LinkOwner) {
+    this.#kind = kind;
     this.#engine = engine;
     this.#world = world;
     this.#owner = owner;
@@ -51,19 +52,14 @@ export class PeerLinks {
     for (const command of commands) {
       const { id } = command;
       if (command.kind === 'write') this.#links.get(id)?.write(command.data, command.credit, command.wantsReceipt);
-      else if (command.kind === 'open') void this.#open(id, command.member);
+      else if (command.kind === 'open') this.#open(id, command.member);
       else if (!this.#connecting.delete(id)) this.#links.get(id)?.close();
     }
   }
 
-  /** Takes over a stream whose first message is a hello. Returns undefined when the link is refused. */
-  accept(connection: StreamConnection, message: Uint8Array): PeerLink | undefined {
+  /** Takes over a stream whose first message was this hello. Returns undefined when the link is refused. */
+  accept(connection: StreamConnection, hello: LinkHello): PeerLink | undefined {
     const engine = this.#engine;
-    const hello = parseHello(message);
-    if (!hello) {
-      engine.noteStreamError(REJECT.malformed, connection.remote);
-      return undefined;
-    }
     const member = engine.member(hello.from);
     const isMember = member !== undefined && member.status <= STATUS.suspect;
     if (!isMember || hello.to !== engine.config.name || this.#acceptedCount >= LINKS_MAX) {
@@ -84,13 +80,17 @@ export class PeerLinks {
     this.#connecting.clear();
   }
 
-  async #open(id: number, member: string): Promise<void> {
+  #open(id: number, member: string): void {
     const fail = (why: string): void => {
       if (this.#connecting.delete(id)) this.#emit({ kind: 'closed', id, why, isFault: false });
     };
     this.#connecting.add(id);
-    const address = await this.#owner.find(member);
-    if (!address || !this.#connecting.has(id)) return fail('it is not a live member that accepts links');
+    const found = this.#engine.member(member);
+    if (!found || (this.#engine.sharedLayers(member) & (1 << LINKS_LAYER)) === 0) {
+      fail('it is not a live member that accepts links');
+      return;
+    }
+    const { address } = found;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
       else if (this.#connecting.delete(id)) this.#greet(id, member, address, outcome);
@@ -103,7 +103,7 @@ export class PeerLinks {
     const link = this.#add(id, member, address, connection, nonce);
     connection.onData((chunk) => link.read(chunk));
     connection.onEnd((error) => link.end(error));
-    const hello = encodeHello({ nonce, from: this.#engine.config.name, to: member });
+    const hello = encodeHello({ kind: this.#kind, nonce, from: this.#engine.config.name, to: member });
     connection.write(atOnce(this.#engine.sealStream(hello, true)));
   }
 
@@ -136,7 +136,10 @@ export class PeerLinks {
   }
 
   #emit(event: LinkEvent): void {
-    if (!this.#isStopped && this.#events.push(event) === 1) this.#world.soon(() => this.#flush());
+    if (this.#isStopped) return;
+    // The program's thread is woken once per pass. The engine's own work has to count against the time for reading.
+    if (this.#kind !== LINK.program) this.#owner.deliver([event]);
+    else if (this.#events.push(event) === 1) this.#world.soon(() => this.#flush());
   }
 
   #flush(): void {

@@ -56,14 +56,14 @@ export function rangeOf(places: Places, { level, start }: Interval): readonly [n
 }
 
 /**
- * The indexes of the members in an interval, in an order that depends on the message. All members compute the
- * same order. So each message has a different tree, and two members that need somebody for the same interval
- * choose the same member.
+ * The indexes of the members in an interval, in an order that depends on the seed. All members compute the same
+ * order. So with a message's id as the seed, each message has a different tree, and two members that need somebody
+ * for the same interval choose the same member.
  */
-export function* inTurn(places: Places, interval: Interval, id: string): Generator<number> {
+export function* inTurn(places: Places, interval: Interval, seed: string): Generator<number> {
   const [first, end] = rangeOf(places, interval);
   if (end <= first) return;
-  const chance = mixBits(interval.start ^ hashOf(id) ^ interval.level) / 2 ** 32;
+  const chance = mixBits(interval.start ^ hashOf(seed) ^ interval.level) / 2 ** 32;
   const from = places.firstAt(interval.start + Math.floor(chance * widthAt(interval.level)));
   for (let i = from; i < end; i++) yield i;
   for (let i = first; i < Math.min(from, end); i++) yield i;

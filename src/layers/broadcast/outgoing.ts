@@ -9,6 +9,7 @@ import { encodePart, PART_BYTES, partCount } from './part.ts';
 import type { Relay } from './relay.ts';
 import { ASKED, encodeRequest, type TreeRequest } from './request.ts';
 import type { Tally } from './tally.ts';
+import { STREAM_MIN_MS } from './timeouts.ts';
 import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 
 /** Messages that start in one turn, so that the engine's timers and sockets get their time. */
@@ -49,6 +50,11 @@ export class Outgoing {
   readonly #ordered = new Fifo<Parcel>();
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
+  /**
+   * Batches on streams. Their short messages would each be on the wire at once, and the program may end when they count
+   * as sent. So they count only when they are acknowledged, or when their ack is overdue.
+   */
+  readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
   /** Of the ids of our messages. */
   #bootId: number | undefined;
@@ -95,6 +101,16 @@ export class Outgoing {
 
   /** Sends as much as the windows allow. */
   proceed(nowMs: number): void {
+    this.#start(nowMs);
+    for (let one = this.#streaming.first; one; one = this.#streaming.first) {
+      if (!one.parcel.isStarted && nowMs < one.untilMs) break;
+      one.parcel.started();
+      this.#streaming.shift();
+    }
+    this.dueMs = Math.min(this.dueMs, this.#streaming.first?.untilMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  #start(nowMs: number): void {
     for (let left = STARTS_PER_TURN; left > 0; left--) {
       const hasPacket = this.#byPacket.size > 0 && this.#packetWindow.hasCapacity(nowMs);
       const hasStream = this.#byStream.size > 0 && this.#streamWindow.hasCapacity();
@@ -118,7 +134,8 @@ export class Outgoing {
       const { wantsReport, isBatch, finished } = parcel;
       const place = this.#placeOf(parcel);
       this.#begin({ id: this.#nextId(), data: this.#seal(parcel), wantsReport, isBatch, place }, finished);
-      parcel.started();
+      if (isBatch && !isShort) this.#streaming.push({ parcel, untilMs: this.#port.nowMs() + STREAM_MIN_MS });
+      else parcel.started();
       this.#admitNextAfter(parcel);
       return true;
     });

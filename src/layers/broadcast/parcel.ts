@@ -10,7 +10,7 @@ export interface Post {
   readonly batched: number;
   readonly wantsReport: boolean;
   readonly isOrdered: boolean;
-  /** It has left the queue. */
+  /** It counts as sent. */
   readonly started: () => void;
   readonly finished: (tally: Tally) => void;
 }
@@ -21,6 +21,7 @@ export class Parcel {
   readonly isOrdered: boolean;
   /** Its length may grow up to this. */
   bytesMax = BATCH_BYTES_MAX;
+  isStarted = false;
   readonly #posts: Post[];
   /** Of all posts, in the form of a batch. */
   #bytes: number;
@@ -68,11 +69,15 @@ export class Parcel {
     return batch;
   }
 
+  /** Only the first call counts. */
   started(): void {
+    if (this.isStarted) return;
+    this.isStarted = true;
     for (const post of this.#posts) post.started();
   }
 
   readonly finished = (tally: Tally): void => {
+    this.started();
     for (const post of this.#posts) post.finished(tally);
   };
 

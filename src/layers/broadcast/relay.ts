@@ -318,7 +318,9 @@ export class Relay {
     }
     const { places } = port.view;
     if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
-    for (const i of inTurn(places, interval, this.id)) {
+    // Long messages keep their delegates, so that their links are reused. Parts spread their load instead.
+    const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
+    for (const i of inTurn(places, interval, seed)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
       const member = places.member(i);
       if (!this.#isReadBy(member) || task.asked.some((one) => one.member === member)) continue;

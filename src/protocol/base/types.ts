@@ -113,8 +113,16 @@ export interface StreamRequest {
   readonly state?: WantedState | undefined;
   /** For a driver that may defer: take these steps in separate turns. Then `bytes` need less time. */
   readonly preparation?: Iterator<undefined> | undefined;
+  /** @internal Set when a link to this member may carry the message instead. */
+  readonly link?: LinkMessage | undefined;
   readonly expectsReply: boolean;
   readonly deadlineMs: number;
+}
+
+/** @internal The message of a layer, for a link. The member's engine passes the frame to handleLayerFrame(). */
+export interface LinkMessage {
+  readonly member: string;
+  frame(): Uint8Array;
 }
 
 /** The error for handleStreamFailure() when the other host has refused the connection. */

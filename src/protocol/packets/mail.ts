@@ -50,7 +50,7 @@ export class Mail {
         `payload: expected at most ${limit - wrapping} bytes ${how}, got ${payload.length - wrapping}`,
       );
     }
-    if (isReliable) this.#stream(nowMs, type, to, payload, options.isDense === true, done);
+    if (isReliable) this.#stream(nowMs, type, to, slot, payload, options.isDense === true, done);
     else {
       this.#packet(type, to, slot, payload, options.isBare);
       done(undefined);
@@ -98,23 +98,27 @@ export class Mail {
     nowMs: number,
     type: number,
     to: Address,
+    slot: number,
     payload: Uint8Array,
     isDense: boolean,
     done: (problem: string | undefined) => void,
   ): void {
     const { config, self } = this.#context;
     const from = config.extensions ? self.name : undefined;
-    const header = new Uint8Array(32 + (from?.length ?? 0));
-    const headerEnd = encodeUserHeader(header, 0, payload.length, from, type);
-    const message = new Uint8Array(headerEnd + payload.length);
-    message.set(header.subarray(0, headerEnd));
-    message.set(payload, headerEnd);
+    const encode = (): Uint8Array => {
+      const header = new Uint8Array(32 + (from?.length ?? 0));
+      return concatBytes([header.subarray(0, encodeUserHeader(header, 0, payload.length, from, type)), payload]);
+    };
+    const link = type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, isDense) : undefined;
+    // The caller may reuse a payload, but a layer's message is a copy already.
+    const message = link ? undefined : encode();
     this.#streams.start({
       to,
       expectsReply: false,
       isDense,
       deadlineMs: nowMs + config.tcpTimeoutMs,
-      message: () => message,
+      link,
+      message: () => message ?? encode(),
       finish: (_, reply, error) => done(reply === undefined ? error : undefined),
     });
   }

@@ -1,11 +1,12 @@
 import type { Address } from '../../util/address.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
-import { MESSAGE } from '../../wire/constants.ts';
+import { MESSAGE, MESSAGING_BIT } from '../../wire/constants.ts';
 import { decodeMessage } from '../../wire/decode.ts';
+import { fitsLink, packLayerFrame } from '../../wire/layer-frame.ts';
 import type { StreamSeal } from '../../wire/stream.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
 import { TIMER } from '../base/timers.ts';
-import type { StreamAnswer, StreamRequest, WantedState } from '../base/types.ts';
+import type { LinkMessage, StreamAnswer, StreamRequest, WantedState } from '../base/types.ts';
 import type { Context } from '../table/context.ts';
 
 /** The result of handling a message of an exchange. */
@@ -29,6 +30,7 @@ export interface Exchange {
   readonly preparation?: SlicedTask<void>;
   /** Compression would not make it shorter. */
   readonly isDense?: boolean;
+  readonly link?: LinkMessage | undefined;
   /** Set when the message is our whole state. */
   readonly state?: WantedState;
   /**
@@ -55,18 +57,20 @@ class Request implements StreamRequest {
   readonly deadlineMs: number;
   readonly state: WantedState | undefined;
   readonly preparation: SlicedTask<void> | undefined;
+  readonly link: LinkMessage | undefined;
   readonly #make: () => Made;
   #made: Made | undefined;
 
   constructor(
     id: number,
-    { to, expectsReply, deadlineMs, state, preparation }: Exchange,
+    { to, expectsReply, deadlineMs, state, preparation, link }: Exchange,
     mayDefer: boolean,
     make: () => Made,
   ) {
     this.id = id;
     this.state = mayDefer ? state : undefined;
     this.preparation = preparation;
+    this.link = link;
     this.to = to;
     this.expectsReply = expectsReply;
     this.deadlineMs = deadlineMs;
@@ -105,6 +109,16 @@ export class Streams {
     const token = this.#context.timers.schedule(exchange.deadlineMs + GRACE_MS, TIMER.streamEnd, id);
     this.#open.set(id, { exchange, token });
     this.#waiting.push(id);
+  }
+
+  /** The form of a layer's message for a link to this member; undefined when no link can carry it. */
+  linkMessage(slot: number, message: Uint8Array, isDense: boolean): LinkMessage | undefined {
+    const { members, self } = this.#context;
+    if ((self.layers & members.layers(slot) & MESSAGING_BIT) === 0 || !fitsLink(message, isDense)) return undefined;
+    return {
+      member: members.name(slot),
+      frame: () => (isDense ? message : packLayerFrame(message, this.#seal.options)),
+    };
   }
 
   poll(mayDefer: boolean): StreamRequest | undefined {

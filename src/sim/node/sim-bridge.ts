@@ -74,7 +74,6 @@ export class SimBridge implements Bridge {
       stop: async () => this.#stop(),
     });
     node.driver.linkOwner = {
-      find: (member) => this.#commands.findLinkable(member),
       deliver: (events) => {
         if (this.#isOver) return;
         environment.onInput();

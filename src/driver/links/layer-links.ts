@@ -1,0 +1,76 @@
+import { NO_BYTES } from '../../calls/frames.ts';
+import { LINKS_MAX } from '../../calls/link-port.ts';
+import { SERVICE } from '../../calls/request.ts';
+import type { LinkMessage, StreamRequest } from '../../protocol/base/types.ts';
+import { type Address, sameEndpoint } from '../../util/address.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
+import { LINK } from '../../wire/link.ts';
+import type { NodeStreams } from '../node-streams.ts';
+import { OpenedStream } from '../opened-stream.ts';
+import { ENGINE_LINK_IDLE_MS, EngineCalls } from './engine-calls.ts';
+import type { PeerLinks } from './peer-links.ts';
+
+/**
+ * A message that the link has not taken within this time gets a stream of its own, ms. After a partition a new stream
+ * works sooner than one that TCP has backed off.
+ */
+const LINK_WAIT_MS = 100;
+
+/**
+ * Carries the reliable messages of layers. A lone message gets a stream of its own, which takes one round trip less than
+ * a new link and leaves nothing open. Those that follow it to the same member share a link.
+ */
+export class LayerLinks {
+  readonly #streams: NodeStreams;
+  /** When and where each member was last sent a message. */
+  readonly #last = new BoundedMap<string, { readonly atMs: number; readonly to: Address }>(LINKS_MAX);
+  #ends: EngineCalls | undefined;
+
+  constructor(streams: NodeStreams) {
+    this.#streams = streams;
+  }
+
+  get links(): PeerLinks {
+    return this.#open().links;
+  }
+
+  send(request: StreamRequest, message: LinkMessage): void {
+    const { to } = request;
+    const atMs = this.#streams.world.now();
+    const last = this.#last.get(message.member);
+    this.#last.set(message.member, { atMs, to });
+    if (last && !sameEndpoint(last.to, to)) this.#ends?.calls.replaceLink(message.member);
+    if (last && atMs - last.atMs < ENGINE_LINK_IDLE_MS) this.#sendOnLink(request, message);
+    else new OpenedStream(request, this.#streams);
+  }
+
+  stop(): void {
+    this.#ends?.stop();
+  }
+
+  #sendOnLink(request: StreamRequest, { member, frame }: LinkMessage): void {
+    const streams = this.#streams;
+    const { engine, turn, world } = streams;
+    const sent = this.#open().calls.request(member, SERVICE.messages, frame(), (outcome) => {
+      cancel();
+      if (streams.isStopped) return;
+      if (outcome instanceof Uint8Array) turn((atMs) => engine.handleStreamReply(atMs, request.id, NO_BYTES));
+      // A message that the link has taken may have arrived, so it is not repeated.
+      else if (outcome.isSent) turn((atMs) => engine.handleStreamFailure(atMs, request.id, outcome.why));
+      else new OpenedStream(request, streams);
+    });
+    let cancel = world.after(LINK_WAIT_MS, () => {
+      if (sent.id === 0) sent.cancel('the link is not ready');
+      else cancel = world.after(Math.max(0, request.deadlineMs - world.now()), () => sent.cancel('timed out'));
+    });
+  }
+
+  #open(): EngineCalls {
+    const { engine, turn, world } = this.#streams;
+    this.#ends ??= new EngineCalls(engine, world, LINK.layers, (member, address, frame, taken) => {
+      turn((nowMs) => engine.handleLayerFrame(nowMs, member, address, frame));
+      taken();
+    });
+    return this.#ends;
+  }
+}

@@ -1,0 +1,42 @@
+import { REJECT } from './constants.ts';
+import { lzwCompress, lzwDecompress } from './lzw.ts';
+import type { SealOptions } from './packet.ts';
+import { LARGE_BYTES } from './stream-job.ts';
+
+/**
+ * The message of a layer on a link:
+ *
+ *   layer id u8 | body      or      ff | the same, compressed with LZW
+ */
+const COMPRESSED = 0xff;
+/** Longest message of a layer on a link. Half of its window, so that the next one can follow at once. */
+export const LAYER_FRAME_BYTES_MAX = 1024 * 1024;
+
+type Options = Pick<SealOptions, 'compression' | 'compress' | 'decompress'>;
+
+/** All engines of a thread share it, because one of them works at a time. */
+let scratch: Uint8Array | undefined;
+
+/** False when the message is too long for a link, or for compression in one turn. */
+export function fitsLink({ length }: Uint8Array, isDense: boolean): boolean {
+  return length <= (isDense ? LAYER_FRAME_BYTES_MAX : LARGE_BYTES);
+}
+
+/** Compresses a message of at most LARGE_BYTES, if that makes it shorter. */
+export function packLayerFrame(message: Uint8Array, { compression, compress = lzwCompress }: Options): Uint8Array {
+  if (!compression) return message;
+  scratch ??= new Uint8Array(LARGE_BYTES);
+  const length = compress(message, scratch.subarray(1, message.length - 1));
+  if (length < 0) return message;
+  scratch[0] = COMPRESSED;
+  return scratch.slice(0, 1 + length);
+}
+
+/** Returns the message, or -REJECT. It is valid until the next call. */
+export function openLayerFrame(frame: Uint8Array, { decompress = lzwDecompress }: Options): Uint8Array | number {
+  if (frame.length > LAYER_FRAME_BYTES_MAX) return -REJECT.oversized;
+  if (frame[0] !== COMPRESSED) return frame;
+  scratch ??= new Uint8Array(LARGE_BYTES);
+  const length = decompress(frame.subarray(1), scratch);
+  return length < 0 ? length : scratch.subarray(0, length);
+}
