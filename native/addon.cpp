@@ -26,6 +26,7 @@
 #include "kernels/prng.hpp"
 #ifdef __linux__
 #include "binding/aes_gcm.hpp"
+#include "binding/descriptors.hpp"
 #include "binding/notify.hpp"
 #include "binding/udp.hpp"
 #endif
@@ -46,6 +47,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
 #ifdef __linux__
     binding::register_aes_gcm(env, data_, exports);
     binding::register_udp(env, data_, exports);
+    binding::register_descriptors(env, exports);
     binding::register_notify(env, exports);
 #endif
   }

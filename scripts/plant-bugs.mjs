@@ -171,6 +171,14 @@ export const BUGS = [
     to: 'entries.unshift(',
     trial: 'chaos',
   },
+  {
+    name: 'swapped-session-key',
+    what: 'a link that is handed over reads with the key of the other direction',
+    file: 'src/driver/links/peer-link.ts',
+    from: 'new RecordReader(keysOf(receiveKey), theirNonce, this.#nonce);',
+    to: 'new RecordReader(keysOf(sendKey), theirNonce, this.#nonce);',
+    trial: 'chaos',
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

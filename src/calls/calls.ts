@@ -53,14 +53,16 @@ export interface LinkStats {
 }
 
 /**
- * Requests and replies between members, over one link per caller and receiver. A request runs at most once.
- * Everything that one turn of the event loop produces for a link leaves in one write.
+ * Requests and replies between members, over one link per caller and receiver. Messages have a second one, because
+ * their receipts must not wait for the other program. A request runs at most once. Everything that one turn of the event
+ * loop produces for a link leaves in one write.
  */
 export class Calls {
   readonly #host: CallsPort;
   readonly #channels = new Map<number, Outbound | Inbound>();
-  /** The link that takes new requests, by member. */
-  readonly #current = new Map<string, Outbound>();
+  /** The links that take new messages, and those that take new requests, by member. */
+  readonly #forMessages = new Map<string, Outbound>();
+  readonly #forRequests = new Map<string, Outbound>();
   /** Members to which a link could not be opened a moment ago. */
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
   readonly #local = new Set<Request>();
@@ -111,8 +113,9 @@ export class Calls {
     for (const event of events) {
       const channel = this.#channels.get(event.id);
       if (!channel) {
-        if (event.kind === 'opened' && event.id < 0) this.#accept(event.id, event.member, event.address);
+        if (event.kind === 'opened') this.#onOpened(event.id, event.member, event.address);
       } else if (event.kind === 'closed') this.#onClosed(channel, event.why, event.isFault);
+      else if (event.kind === 'expired') this.#onExpired(channel);
       else {
         this.#wake(channel);
         if (channel instanceof Outbound) channel.heardMs = this.#host.clock.now();
@@ -136,12 +139,19 @@ export class Calls {
 
   /** Later requests to this member get a new link. Those that are sent keep waiting on the old one. */
   replaceLink(member: string): void {
-    this.#current.get(member)?.retire('the link is stalled');
+    for (const links of [this.#forMessages, this.#forRequests]) links.get(member)?.retire('the link is stalled');
+  }
+
+  /** For how long the link for messages to this member has been opening, or waiting for its verification, ms. */
+  unreadyMs(member: string): number {
+    const link = this.#forMessages.get(member);
+    if (!link || link.isRetired || (link.isOpen && !link.isInDoubt)) return 0;
+    return this.#host.clock.now() - (link.isOpen ? link.verifiedMs : link.heardMs);
   }
 
   /** Resolves when no message or request waits in a queue, or after `limitMs`. */
   flushed(limitMs: number): Promise<void> {
-    return this.#until(() => ![...this.#current.values()].some((link) => link.isWaiting), limitMs);
+    return this.#until(() => !this.#current.some((link) => link.isWaiting), limitMs);
   }
 
   /**
@@ -174,12 +184,13 @@ export class Calls {
       return undefined;
     }
     const nowMs = this.#host.clock.now();
-    let link = this.#current.get(to);
+    const isForRequests = request.service !== SERVICE.messages && request.service !== SERVICE.probes;
+    let link = this.#currentOf(isForRequests).get(to);
     if (!link || link.isRetired) {
       const failed = this.#unreachable.get(to);
       if (failed && nowMs < failed.untilMs) return failed.why;
       if (this.#outboundCount >= LINKS_MAX && !this.#evict()) return `${LINKS_MAX} links are in use`;
-      link = this.#dial(to);
+      link = this.#dial(to, isForRequests);
     }
     if (!link.isOpen && request.service <= SERVICE.requests && nowMs - link.progressMs >= LINK_TIMEOUT_MS)
       return 'the link does not open';
@@ -207,18 +218,45 @@ export class Calls {
     });
   }
 
-  #dial(member: string): Outbound {
+  get #current(): Outbound[] {
+    return [...this.#forMessages.values(), ...this.#forRequests.values()];
+  }
+
+  #currentOf(isForRequests: boolean): Map<string, Outbound> {
+    return isForRequests ? this.#forRequests : this.#forMessages;
+  }
+
+  /**
+   * Retires a link. Queued requests move to a new one, in their order: the other program may only be blocked, and then
+   * its engine still opens links.
+   */
+  #replace(link: Outbound, why: string): void {
+    if (link.isForRequests && link.isWaiting && this.#outboundCount < LINKS_MAX) {
+      const next = this.#dial(link.member, true);
+      next.progressMs = link.progressMs;
+      link.passWaitingTo(next);
+    }
+    link.retire(why);
+  }
+
+  #onExpired(channel: Outbound | Inbound): void {
+    if (channel instanceof Inbound) channel.expire();
+    else this.#replace(channel, 'the keys have changed');
+  }
+
+  #dial(member: string, isForRequests: boolean): Outbound {
     const { clock } = this.#host;
     const link = new Outbound(
       ++this.#lastId,
       member,
+      isForRequests,
       () => clock.now(),
       (channel) => this.#wake(channel),
     );
     this.#channels.set(link.id, link);
-    this.#current.set(member, link);
+    this.#currentOf(isForRequests).set(member, link);
     this.#outboundCount++;
-    this.#commands.push({ kind: 'open', id: link.id, member });
+    this.#commands.push({ kind: 'open', id: link.id, member, isForRequests });
     this.#cancelSweep ??= clock.after(SWEEP_MS, () => this.#sweep());
     return link;
   }
@@ -226,14 +264,19 @@ export class Calls {
   /** Closes the idle link that was used least recently. Returns false when all are busy. */
   #evict(): boolean {
     let oldest: Outbound | undefined;
-    for (const link of this.#current.values())
+    for (const link of this.#current)
       if (link.usedMs < (oldest?.usedMs ?? Number.POSITIVE_INFINITY) && link.isIdle) oldest = link;
     if (oldest) this.#close(oldest, 'the link was idle');
     return oldest !== undefined;
   }
 
-  #accept(id: number, member: string, address: Address): void {
+  #onOpened(id: number, member: string, address: Address): void {
     const host = this.#host;
+    if (id > 0) {
+      // We have closed it while the engine was handing it over.
+      host.drive([{ kind: 'close', id }]);
+      return;
+    }
     const link = new Inbound(id, member, {
       handler: (service) => host.handler(service),
       message: (body, taken) => host.message(member, address, body, taken),
@@ -274,7 +317,8 @@ export class Calls {
       return;
     }
     this.#outboundCount--;
-    if (this.#current.get(channel.member) === channel) this.#current.delete(channel.member);
+    const current = this.#currentOf(channel.isForRequests);
+    if (current.get(channel.member) === channel) current.delete(channel.member);
     channel.end(why);
   }
 
@@ -312,11 +356,12 @@ export class Calls {
   #sweep(): void {
     const { clock, idleMs = LINK_IDLE_MS } = this.#host;
     const nowMs = clock.now();
-    for (const link of [...this.#current.values()]) {
+    for (const link of this.#current) {
       if (nowMs - link.usedMs >= idleMs && link.isIdle) this.#close(link, 'the link was idle');
       else if (!link.isOpen && link.isWaiting && nowMs - link.heardMs >= DIAL_MS)
         this.#close(link, 'the link does not open');
-      else if (link.isInDoubt && nowMs - link.verifiedMs >= LINK_TIMEOUT_MS) link.retire('the link does not answer');
+      else if (link.isInDoubt && nowMs - link.verifiedMs >= LINK_TIMEOUT_MS)
+        this.#replace(link, 'the link does not answer');
       else if (nowMs - link.progressMs >= LINK_TIMEOUT_MS) {
         link.expel(SERVICE.messages, 'the link is stalled');
         if (!link.isOpen) link.expel(SERVICE.requests, 'the link does not open');
@@ -324,8 +369,8 @@ export class Calls {
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
     // Nothing that begins on an idle link can time out sooner.
-    const pauseMs = [...this.#current.values()].every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
-    this.#cancelSweep = this.#current.size > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
+    const pauseMs = this.#current.every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
+    this.#cancelSweep = this.#current.length > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
     this.#onQuiet?.();
   }
 

@@ -31,6 +31,7 @@ export class Inbound extends Channel {
   #undelivered = 0;
   #lastId = 0;
   #isLeaving = false;
+  #isExpired = false;
 
   constructor(id: number, member: string, port: InboundPort) {
     super(id, member);
@@ -54,12 +55,18 @@ export class Inbound extends Channel {
     this.#add({ kind: FRAME.goodbye, service: 0, id: this.#lastId, body: NO_BYTES });
   }
 
+  /** Takes nothing new. The replies to running requests are still sent. */
+  expire(): void {
+    this.#isExpired = true;
+    this.sayGoodbye();
+  }
+
   flush(commands: LinkCommand[]): void {
     if (!this.isClosed) this.write(commands, false, this.#undelivered > 0);
   }
 
   protected onFrame(frame: Frame): void {
-    if (this.isClosed) return;
+    if (this.isClosed || this.#isExpired) return;
     if (frame.kind === FRAME.message) {
       this.#undelivered++;
       this.#port.message(frame.body, this.#onTaken);

@@ -1,9 +1,9 @@
 import type { Address } from '../util/address.ts';
 
 /**
- * A link is a persistent stream from one member to another. The engine's thread owns its socket and its
- * encryption (src/driver/links), and the application's thread owns the calls that it carries (src/calls).
- * This file is what they say to each other. Links that we open have positive ids, accepted ones negative ids.
+ * A link is a persistent stream from one member to another. It has two halves: its socket and encryption
+ * (src/driver/links), and the calls that it carries (src/calls). They may be on different threads. This file is what
+ * they say to each other. Links that we open have positive ids, accepted ones negative ids.
  */
 
 /** Maximum number of payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
@@ -13,26 +13,37 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Maximum number of links that a member opens, and of those that it accepts. */
 export const LINKS_MAX = 1024;
 
-/** From the application's thread to the engine's. */
+/** From the calls to the socket. */
 export type LinkCommand =
-  | { readonly kind: 'open'; readonly id: number; readonly member: string }
+  /** `isForRequests`: it carries no messages, so the engines need not run it. */
+  | { readonly kind: 'open'; readonly id: number; readonly member: string; readonly isForRequests: boolean }
   | {
       readonly kind: 'write';
       readonly id: number;
       readonly data: Uint8Array;
       /** Bytes that we have taken since the last write. The other side may send that many more. */
       readonly credit: number;
-      /** The engine of the other side is asked to confirm this record. */
+      /** The other side is asked to confirm this record. */
       readonly wantsReceipt: boolean;
+    }
+  /** For the engine's counters: the bytes of a link that it has handed over, and a REJECT code if there was one. */
+  | {
+      readonly kind: 'count';
+      readonly id: number;
+      readonly sent: number;
+      readonly received: number;
+      readonly code: number;
     }
   /** No event follows. */
   | { readonly kind: 'close'; readonly id: number };
 
-/** From the engine's thread to the application's. */
+/** From the socket to the calls. */
 export type LinkEvent =
   | { readonly kind: 'opened'; readonly id: number; readonly member: string; readonly address: Address }
   | { readonly kind: 'data'; readonly id: number; readonly data: Uint8Array; readonly credit: number }
   /** Confirms the oldest unconfirmed record with `wantsReceipt`. */
   | { readonly kind: 'receipt'; readonly id: number }
+  /** Its session key may come from a key that was removed, so it must take nothing new. */
+  | { readonly kind: 'expired'; readonly id: number }
   /** `isFault`: the other side has broken the protocol. */
   | { readonly kind: 'closed'; readonly id: number; readonly why: string; readonly isFault: boolean };

@@ -18,6 +18,8 @@ interface Lane {
 
 /** A link that this member has opened: its queue, and the requests that wait for replies. */
 export class Outbound extends Channel {
+  /** It carries requests, and no messages. */
+  readonly isForRequests: boolean;
   isOpen = false;
   /** It takes no more requests, and is closed when the open ones have ended. */
   isRetired = false;
@@ -38,8 +40,9 @@ export class Outbound extends Channel {
   /** The receipt that verify() waits for. */
   #proof: 'due' | 'requested' | undefined;
 
-  constructor(id: number, member: string, now: () => number, wake: (channel: Channel) => void) {
+  constructor(id: number, member: string, isForRequests: boolean, now: () => number, wake: (channel: Channel) => void) {
     super(id, member);
+    this.isForRequests = isForRequests;
     this.#now = now;
     this.#wake = () => wake(this);
     this.usedMs = now();
@@ -103,11 +106,20 @@ export class Outbound extends Channel {
 
   /** Fails the queued requests of a service. They did not run. */
   expel(service: Service, why: string): void {
+    for (const request of this.#takeWaiting(service)) request.fail(why);
+  }
+
+  /** Puts the queued requests into the queue of another link, in their order. */
+  passWaitingTo(other: Outbound): void {
+    for (const service of Object.values(SERVICE)) for (const request of this.#takeWaiting(service)) other.add(request);
+  }
+
+  *#takeWaiting(service: Service): Generator<Request> {
     const lane = this.#lane(service);
     const { waiting } = lane;
     lane.waiting = new Fifo();
     lane.cancelled = 0;
-    while (waiting.size > 0) waiting.shift()?.fail(why);
+    for (let request = waiting.shift(); request; request = waiting.shift()) if (!request.isOver) yield request;
   }
 
   retire(why: string): void {

@@ -427,6 +427,7 @@ export class Simulation {
       clock: clockOf(node, this.#timeline, this.#flow),
       turn: (step) => driver.turn(step),
       addressOf: (name) => this.nodes.get(name)?.address,
+      isBlocked: (name) => this.nodes.get(name)?.backlog !== undefined,
       onInput: () => this.#flow.onInput(),
       stop: () => this.crash(node.name),
     };

@@ -1,4 +1,4 @@
-import { hasNativeClass, nativeClass } from '../kernels/native.ts';
+import { hasNativeClass, loadNative, nativeClass } from '../kernels/native.ts';
 
 /** The batched UDP socket of the addon, as native/binding/udp.hpp exports it. */
 export interface NativeUdpSocket {
@@ -44,4 +44,11 @@ export function nativeUdp(): NativeUdpConstructor | undefined {
   const { bun, deno } = process.versions;
   if (bun || deno || process.env['HEARSAY_BACKEND'] === 'js' || !hasNativeClass('UdpSocket')) return undefined;
   return nativeClass<NativeUdpSocket, ConstructorParameters<NativeUdpConstructor>>('UdpSocket');
+}
+
+/** A second descriptor of a socket. undefined where nativeUdp() is, and when the process has none left. */
+export function duplicateDescriptor(fd: number): number | undefined {
+  const duplicate = nativeUdp() && (loadNative().addon?.['duplicateDescriptor'] as (fd: number) => number);
+  const copy = duplicate?.(fd) ?? -1;
+  return copy < 0 ? undefined : copy;
 }

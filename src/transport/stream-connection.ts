@@ -28,6 +28,11 @@ export interface StreamConnection {
    * of the short streams.
    */
   persist?(): void;
+  /**
+   * @internal Gives the socket up, and returns its descriptor for another thread. Returns undefined, and changes
+   * nothing, when that is not possible.
+   */
+  detach?(): number | undefined;
   /** Sends everything written so far, then closes our direction. */
   end(): void;
   /** Closes at once. */

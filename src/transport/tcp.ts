@@ -4,6 +4,7 @@ import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { plainIp } from './address-cache.ts';
+import { duplicateDescriptor } from './native.ts';
 import { bindError } from './packet-socket.ts';
 import { ReadPace } from './read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, StreamSlots } from './stream-slots.ts';
@@ -269,6 +270,16 @@ class NetStream implements StreamConnection {
     this.#socket.setTimeout(0);
     this.#socket.setKeepAlive(true, KEEPALIVE_MS);
     this.releaseSlot?.();
+  }
+
+  detach(): number | undefined {
+    const socket = this.#socket as Socket & { readonly _handle?: { readonly fd?: number } | null };
+    // Bytes that wait in either direction would be lost or overtaken.
+    if (socket.writableLength > 0 || socket.readableLength > 0 || socket.destroyed) return undefined;
+    const fd = duplicateDescriptor(socket._handle?.fd ?? -1);
+    // end() would shut the connection down, for both descriptors.
+    if (fd !== undefined) socket.destroy();
+    return fd;
   }
 
   end(): void {

@@ -22,6 +22,6 @@ export function addonSeal(options: SealOptions): (use: UseSeal) => (() => void) 
         (isSymmetric && nonceStateOf(nonces)) || none,
       );
     announce();
-    return keyring?.onPrimary(announce);
+    return keyring?.onChange(announce);
   };
 }

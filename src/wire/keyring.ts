@@ -43,8 +43,14 @@ export class Keyring {
     return this;
   }
 
-  /** @internal Calls the listener when the primary key or its cipher may have changed. Returns what ends that. */
-  onPrimary(listener: () => void): () => void {
+  /** @internal A new ring of one key, with the same kind of cipher. */
+  withOnly(key: Uint8Array): Keyring {
+    const ring = Keyring.create([], key);
+    return this.#createCipher ? ring.useCiphers(this.#createCipher) : ring;
+  }
+
+  /** @internal Calls the listener when the keys or their ciphers may have changed. Returns what ends that. */
+  onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -108,6 +114,7 @@ export class Keyring {
     if (index < 0) return;
     setCipher(this.#keys[index] as Uint8Array, undefined);
     this.#keys = this.#keys.filter((_, i) => i !== index);
+    this.#announce();
   }
 
   #announce(): void {

@@ -1,7 +1,7 @@
 import { RECORD_DATA_BYTES } from '../calls/link-port.ts';
-import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
+import { bytesOf, concatBytes, textOf, toHex } from '../util/bytes.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
-import { decrypt, encryptedBytes, encryptInto, NONCE_BYTES, type NonceSource } from './crypto.ts';
+import { decrypt, encryptedBytes, encryptInto, hmac, NONCE_BYTES, type NonceSource } from './crypto.ts';
 import type { Keyring } from './keyring.ts';
 
 /**
@@ -20,10 +20,15 @@ import type { Keyring } from './keyring.ts';
 
 /** What a link carries. All but the first go only to members that announce MESSAGING_BIT. */
 export const LINK = {
-  /** Messages and requests of the programs. */
+  /** Messages of the programs, and the requests to members that know no other kind. */
   program: 1,
   /** Messages of layers, which the engines handle. */
   layers: 2,
+  /**
+   * Requests of the programs. If a side encrypts, the data of its first record is a session key, under which it sends
+   * all further records. Those begin at sequence 0 again. So a thread needs no keyring to run such a link.
+   */
+  requests: 3,
 } as const;
 export type LinkKind = (typeof LINK)[keyof typeof LINK];
 
@@ -34,6 +39,8 @@ const BODY_BYTES_MAX = encryptedBytes(1, RECORD_DATA_BYTES);
 
 export const RECORD_FLAG = { encrypted: 1, wantsReceipt: 2, receipt: 4 } as const;
 const FLAGS_MAX = 7;
+
+export const SESSION_KEY_BYTES = 32;
 
 export interface LinkHello {
   readonly kind: LinkKind;
@@ -54,6 +61,16 @@ export interface LinkKeys {
   readonly verifyIncoming: boolean;
   readonly verifyOutgoing: boolean;
   readonly nonces: NonceSource;
+}
+
+/** The key for one direction of a link of requests; empty when this side does not encrypt. */
+export function sessionKeyOf(
+  { keyring, verifyOutgoing }: LinkKeys,
+  senderNonce: Uint8Array,
+  receiverNonce: Uint8Array,
+): Uint8Array {
+  const key = verifyOutgoing ? keyring?.primary : undefined;
+  return Uint8Array.from(key ? hmac(key, `hearsay link ${toHex(senderNonce)} ${toHex(receiverNonce)}`) : []);
 }
 
 export function encodeHello({ kind, nonce, from, to }: LinkHello): Uint8Array {
@@ -89,11 +106,13 @@ export function parseHello(message: Uint8Array): LinkHello | undefined {
 export class RecordWriter {
   readonly #keys: LinkKeys;
   readonly #aad: Uint8Array;
+  readonly #head: DataView;
   #sequence = 0;
 
   constructor(keys: LinkKeys, senderNonce: Uint8Array, receiverNonce: Uint8Array) {
     this.#keys = keys;
     this.#aad = concatBytes([new Uint8Array(HEAD_BYTES), senderNonce, receiverNonce]);
+    this.#head = new DataView(this.#aad.buffer);
   }
 
   write({ flags, credit, data }: LinkRecord): Uint8Array {
@@ -101,7 +120,7 @@ export class RecordWriter {
     const key = verifyOutgoing ? keyring?.primary : undefined;
     const length = key ? encryptedBytes(1, data.length) : data.length;
     const out = new Uint8Array(HEAD_BYTES + length);
-    const head = new DataView(this.#aad.buffer);
+    const head = this.#head;
     head.setUint8(0, key ? flags | RECORD_FLAG.encrypted : flags);
     head.setUint32(1, length);
     head.setFloat64(5, this.#sequence++);
@@ -119,9 +138,14 @@ export class RecordReader {
   /** Begins with the header of the current record. */
   readonly #aad: Uint8Array;
   readonly #head: DataView;
+  /** Length of the current record's body; -1 while its header is read. */
+  #bodyBytes = -1;
+  /** Collects a body that arrives in several chunks. */
   #body: Uint8Array | undefined;
   /** Bytes of the header, or of the body, that have arrived. */
   #filled = 0;
+  /** What followed the record at which `onRecord` has ended the reading. */
+  unread: Uint8Array | undefined;
   #sequence = 0;
   #problem: number = REJECT.none;
 
@@ -131,17 +155,25 @@ export class RecordReader {
     this.#head = new DataView(this.#aad.buffer);
   }
 
-  /** Passes on each complete record. Returns a REJECT code. After an error it reads nothing more. */
-  push(chunk: Uint8Array, onRecord: (record: LinkRecord) => void): number {
-    for (let at = 0; this.#problem === REJECT.none; ) {
-      const missing = (this.#body?.length ?? HEAD_BYTES) - this.#filled;
+  /**
+   * Passes on each complete record, until `onRecord` returns 'last'. Returns a REJECT code. After an error it reads
+   * nothing more.
+   */
+  push(chunk: Uint8Array, onRecord: (record: LinkRecord) => unknown): number {
+    for (let at = 0; this.#problem === REJECT.none && !this.unread; ) {
+      const isHeader = this.#bodyBytes < 0;
+      const missing = (isHeader ? HEAD_BYTES : this.#bodyBytes) - this.#filled;
+      if (at === chunk.length && missing > 0) break;
       const piece = chunk.subarray(at, at + missing);
-      (this.#body ?? this.#aad).set(piece, this.#filled);
       at += piece.length;
+      if (!isHeader && piece.length < missing) this.#body ??= new Uint8Array(this.#bodyBytes);
+      (isHeader ? this.#aad : this.#body)?.set(piece, this.#filled);
       this.#filled += piece.length;
       if (piece.length < missing) break;
       this.#filled = 0;
-      this.#problem = this.#body ? this.#endRecord(this.#body, onRecord) : this.#endHeader();
+      const outcome = isHeader ? this.#endHeader() : this.#endRecord(piece);
+      if (typeof outcome === 'number') this.#problem = outcome;
+      else if (onRecord(outcome) === 'last') this.unread = new Uint8Array(chunk.subarray(at));
     }
     return this.#problem;
   }
@@ -153,20 +185,23 @@ export class RecordReader {
     if (head.getUint32(1) > (flags & RECORD_FLAG.encrypted ? BODY_BYTES_MAX : RECORD_DATA_BYTES))
       return REJECT.oversized;
     if (head.getFloat64(5) !== this.#sequence++) return REJECT.fieldInvalid;
-    this.#body = new Uint8Array(head.getUint32(1));
+    this.#bodyBytes = head.getUint32(1);
     return REJECT.none;
   }
 
-  #endRecord(body: Uint8Array, onRecord: (record: LinkRecord) => void): number {
+  /** `piece` is the end of the body, in the memory of the chunk. Returns the record, or a REJECT code. */
+  #endRecord(piece: Uint8Array): LinkRecord | number {
+    const body = this.#body ?? piece;
     this.#body = undefined;
+    this.#bodyBytes = -1;
     const keys = this.#keys.keyring?.keys ?? [];
     const flags = this.#head.getUint8(0);
     const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
     if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;
+    const credit = this.#head.getUint32(13);
+    if (!isEncrypted) return { flags, credit, data: body === piece ? new Uint8Array(piece) : body };
     // The version of an envelope is not authenticated, and version 0 would remove bytes as padding.
-    const data = !isEncrypted ? body : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
-    if (typeof data !== 'object') return REJECT.decryptFailed;
-    onRecord({ flags, credit: this.#head.getUint32(13), data });
-    return REJECT.none;
+    const data = body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
+    return typeof data === 'object' ? { flags, credit, data } : REJECT.decryptFailed;
   }
 }

@@ -146,13 +146,60 @@ describe('questions and messages on a link', () => {
     expect(await answer).toBe('slow');
   });
 
-  test('an open link follows a key rotation', async () => {
-    const { sim, a, echo } = pair({}, { hasKeys: true });
-    await echo('1');
+  test('a link of messages follows a key rotation, and one of requests is replaced', async () => {
+    const { sim, a, b, echo } = pair({}, { hasKeys: true });
+    const use = async (): Promise<number[]> => {
+      const before = sim.node('a').traffic.streamsOpened;
+      await a.send('b', 'message', { reliable: true });
+      const between = sim.node('a').traffic.streamsOpened;
+      expect(await echo('request')).toBe('request');
+      return [between - before, sim.node('a').traffic.streamsOpened - between];
+    };
+    await use();
     await a.keys.rotate(new Uint8Array(16).fill(2));
-    const before = sim.node('a').traffic.streamsOpened;
-    expect(await echo('2')).toBe('2');
-    expect(sim.node('a').traffic.streamsOpened).toBe(before);
+    expect(await use()).toEqual([0, 1]);
+    expect((await b.stats()).links).toMatchObject({ inbound: 2, faults: 0 });
+  });
+
+  test('a member that keeps a removed key runs nothing more on its link', async () => {
+    const { sim, b, got, echo } = pair({}, { hasKeys: true });
+    await echo('before');
+    const next = new Uint8Array(16).fill(2);
+    await b.keys.add(next);
+    await b.keys.use(next);
+    await b.keys.remove(KEY);
+    await sim.runAsync(1);
+    expect([await echo('after'), got]).toEqual(['', ['before']]);
+  });
+
+  test.each(['a', 'b'])('a request survives when the program of %s blocks for 30 s', async (name) => {
+    const { sim, a, b } = pair();
+    b.answer(({ data }) => new Promise((resolve) => sim.node('b').link.clock.after(500, () => resolve(data))));
+    const asked = a.ask(['b'], 'slow', { timeoutMs: 60_000 });
+    await sim.runAsync(100);
+    sim.block(name, 30_000);
+    expect([...(await asked).answers.keys()]).toEqual(['b']);
+  });
+
+  test('requests to a blocked program run once and in order', async () => {
+    const { sim, a, got, echo } = pair();
+    await echo('first');
+    await sim.runAsync(2000);
+    sim.block('b', 6000);
+    const asked = [];
+    for (const text of texts(50)) {
+      asked.push(a.ask(['b'], text, { timeoutMs: 20_000 }));
+      await sim.runAsync(100);
+    }
+    expect((await Promise.all(asked)).filter(({ answers }) => answers.size !== 1)).toEqual([]);
+    expect(got).toEqual(['first', ...texts(50)]);
+  });
+
+  test('a request on a link that has broken fails after tcpTimeoutMs, not after its own timeout', async () => {
+    const { sim, a, echo } = pair();
+    await echo('first');
+    sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
+    expect((await sim.untilAsync(a.ask(['b'], 'lost', { timeoutMs: 60_000 }), 12_000)).silent).toEqual(['b']);
   });
 });
 

@@ -1,4 +1,5 @@
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
+import type { Handover } from '../../driver/links/handed-links.ts';
 import type { LayerCaller } from '../../layers/call.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
@@ -80,6 +81,8 @@ export interface RuntimeSink<Event = GossipEvent> {
   log(level: LogLevel, fields: object, message: string, code?: WarningCode): void;
   /** What has happened on the links to other members. Their windows limit how much can wait. */
   peerLinks(events: readonly LinkEvent[]): void;
+  /** Takes a link of requests, with the descriptor of its socket. Without this, the engine runs all links. */
+  handOver?(link: Handover, fd: number): void;
   /** The node has ended because of an error. Running commands are rejected with the same error. */
   error(error: Error): void;
   /** The shared arenas were replaced by larger ones. */
@@ -143,6 +146,7 @@ export type FromWorker =
   | { readonly kind: 'ask' }
   | { readonly kind: 'events'; readonly events: readonly RuntimeEvent[] }
   | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
+  | { readonly kind: 'handover'; readonly link: Handover; readonly fd: number }
   | {
       readonly kind: 'log';
       readonly level: LogLevel;

@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import type { LinkCommand } from '../../calls/link-port.ts';
+import type { Handover } from '../../driver/links/handed-links.ts';
 import { NodeDriver } from '../../driver/node-driver.ts';
 import { Rejoiner } from '../../driver/rejoiner.ts';
 import type { JoinOutcome, Seeds, SeedWatch } from '../../driver/seed-watch.ts';
@@ -17,7 +18,7 @@ import { GossipEngine } from '../../protocol/engine.ts';
 import { HeartbeatBoard, ONE_ROW } from '../../transport/heartbeat-board.ts';
 import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
 import type { NetTransport } from '../../transport/net-transport.ts';
-import type { Transport, TransportHandlers } from '../../transport/transport.ts';
+import type { StreamConnection, Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
@@ -47,6 +48,12 @@ import { joinFailed } from './targets.ts';
 
 /** Pause between two tries within `joinTimeoutMs`, ms. */
 const JOIN_RETRY_MS = 250;
+
+/**
+ * A blocked program writes no keepalives, and the other side excuses that only once the stall is announced. With a
+ * longer `stallAfterMs` that could be too late, so the engine keeps the links.
+ */
+const HANDOVER_STALL_MS_MAX = 2000;
 
 /** Longest delay of setTimeout. With a longer one it fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -168,7 +175,10 @@ export class NodeRuntime {
         stop: () => this.stop(),
       });
       this.#commands = commands;
-      this.#driver.linkOwner = { deliver: (events) => this.#sink.peerLinks(events) };
+      this.#driver.linkOwner = {
+        deliver: (events) => this.#sink.peerLinks(events),
+        handOver: (link, connection) => backend.name === 'native' && this.#handOver(link, connection),
+      };
       this.#driver.turn((now) => this.#engine.start(now));
       this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
       const { seeds } = this.#rejoiner;
@@ -239,6 +249,14 @@ export class NodeRuntime {
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
     this.#driver.links?.run(commands);
+  }
+
+  #handOver(link: Handover, connection: StreamConnection): boolean {
+    const { stallAfterMs } = this.#settings;
+    const announcesStalls = stallAfterMs > 0 && stallAfterMs <= HANDOVER_STALL_MS_MAX;
+    const fd = announcesStalls && this.#sink.handOver ? connection.detach?.() : undefined;
+    if (fd !== undefined) this.#sink.handOver?.(link, fd);
+    return fd !== undefined;
   }
 
   #assertRunning(): void {

@@ -1,7 +1,9 @@
 import { Worker } from 'node:worker_threads';
 import type { LinkCommand } from '../../calls/link-port.ts';
+import type { HandedLinks } from '../../driver/links/handed-links.ts';
 import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import { HandedSocket } from '../../transport/handed-socket.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import { workerOptions } from '../../util/node-options.ts';
 import { stopped } from '../bridge/abort.ts';
@@ -24,6 +26,7 @@ import { RowCache } from '../members/row-cache.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { programLinks } from './program-links.ts';
 
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;
@@ -49,11 +52,20 @@ export class WorkerBridge implements Bridge {
   readonly #worker: Worker;
   readonly #reader: SharedTableReader;
   readonly #sink: RuntimeSink;
+  readonly #links: HandedLinks;
   readonly #pending = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
   #nextId = 1;
   #closing = false;
 
-  private constructor(worker: Worker, hello: RuntimeHello, arenas: SharedArenas, sink: RuntimeSink, rows: RowCache) {
+  private constructor(
+    worker: Worker,
+    hello: RuntimeHello,
+    arenas: SharedArenas,
+    sink: RuntimeSink,
+    rows: RowCache,
+    links: HandedLinks,
+  ) {
+    this.#links = links;
     this.#worker = worker;
     this.hello = hello;
     this.arenas = arenas;
@@ -89,18 +101,28 @@ export class WorkerBridge implements Bridge {
     const report = reportsTo(sink, worker, new Receipts(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
       let bridge: WorkerBridge | undefined;
-      const abort = (): void => void terminate(worker).then(() => reject(stopped()));
+      const links = programLinks(
+        (member) => bridge?.member(member)?.stalled === true,
+        (commands) => worker.postMessage((packRecord(commands) ?? { kind: 'peerLinks', commands }) satisfies ToWorker),
+        (events) => sink.peerLinks(events),
+      );
+      const abort = (): void => {
+        links.stop();
+        void terminate(worker).then(() => reject(stopped()));
+      };
       signal?.addEventListener('abort', abort, { once: true });
       const fail = (error: Error): void => {
         signal?.removeEventListener('abort', abort);
+        links.stop();
         if (bridge) bridge.#lost(error);
         else reject(error);
       };
       worker.on('message', (message: FromWorker) => {
         if (typeof message === 'number') report(message);
         else if (!('kind' in message)) sink.peerLinks([unpackRecord('data', message)]);
+        else if (message.kind === 'handover') links.adopt(message.link, new HandedSocket(message.fd));
         else if (message.kind === 'ready') {
-          bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows);
+          bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows, links);
           if (settings.unref) worker.unref();
           signal?.removeEventListener('abort', abort);
           resolve(bridge);
@@ -137,8 +159,7 @@ export class WorkerBridge implements Bridge {
   }
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
-    if (!this.#closing)
-      this.#worker.postMessage((packRecord(commands) ?? { kind: 'peerLinks', commands }) satisfies ToWorker);
+    if (!this.#closing) this.#links.run(commands);
   }
 
   members(): readonly MemberInfo[] {
@@ -151,6 +172,7 @@ export class WorkerBridge implements Bridge {
 
   async close(): Promise<void> {
     this.#closing = true;
+    this.#links.stop();
     await terminate(this.#worker);
     this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
   }

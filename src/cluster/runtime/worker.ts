@@ -38,6 +38,7 @@ export function runEngineThread(): void {
       receipts.expect(events, done);
     },
     peerLinks: (events) => post(packRecord(events) ?? { kind: 'peerLinks', events }),
+    handOver: (link, fd) => post({ kind: 'handover', link, fd }),
     log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
     error: (error) => post({ kind: 'failed', error: flatten(error) }),
     arenas: (arenas) => post({ kind: 'arenas', arenas }),

@@ -40,7 +40,8 @@ export class LayerLinks {
     const last = this.#last.get(message.member);
     this.#last.set(message.member, { atMs, to });
     if (last && !sameEndpoint(last.to, to)) this.#ends?.calls.replaceLink(message.member);
-    if (last && atMs - last.atMs < ENGINE_LINK_IDLE_MS) this.#sendOnLink(request, message);
+    const isLinkLate = (this.#ends?.calls.unreadyMs(message.member) ?? 0) >= LINK_WAIT_MS;
+    if (last && atMs - last.atMs < ENGINE_LINK_IDLE_MS && !isLinkLate) this.#sendOnLink(request, message);
     else new OpenedStream(request, this.#streams);
   }
 

@@ -3,9 +3,19 @@ import type { StreamConnection } from '../../transport/stream-connection.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { REJECT } from '../../wire/constants.ts';
 import { NONCE_BYTES } from '../../wire/crypto.ts';
-import { type LinkKeys, type LinkRecord, RECORD_FLAG, RecordReader, RecordWriter } from '../../wire/link.ts';
+import {
+  type LinkKeys,
+  type LinkRecord,
+  RECORD_FLAG,
+  RecordReader,
+  RecordWriter,
+  SESSION_KEY_BYTES,
+  sessionKeyOf,
+} from '../../wire/link.ts';
 import { whyFailed } from '../stream-problems.ts';
 
+/** Interval of the keepalive timer, ms. It runs only while there are links. */
+export const TICK_MS = 1000;
 /** A side that has written nothing for this many ticks sends an empty record. */
 const KEEPALIVE_TICKS = 2;
 /** A side that keeps to its window never has this much waiting in the socket. */
@@ -21,11 +31,29 @@ const FAULTS: Readonly<Record<number, string>> = {
   [REJECT.notEncrypted]: 'a record is not encrypted',
 };
 
+/** The state of a link of requests after its handshake. An empty key means no encryption. */
+export interface LinkSession {
+  readonly theirNonce: Uint8Array;
+  readonly sendKey: Uint8Array;
+  readonly receiveKey: Uint8Array;
+  /** What has arrived behind the handshake. */
+  readonly unread: Uint8Array;
+}
+
 /** What a link needs from its owner. */
 export interface PeerLinkPort {
   readonly keys: LinkKeys;
   /** A link from which nothing arrives for this many ticks is closed. */
   readonly silentTicksMax: number;
+  /** Set for a link of requests. */
+  readonly session?:
+    | undefined
+    | {
+        /** Returns true when another thread runs the link from now on. */
+        handOver(session: LinkSession): boolean;
+        /** True while the other side's program is blocked. It may be the one that writes the keepalives. */
+        isStalled(): boolean;
+      };
   emit(event: LinkEvent): void;
   /** Counts a link that is closed for a REJECT code. */
   reject(code: number): void;
@@ -33,7 +61,8 @@ export interface PeerLinkPort {
   forget(): void;
 }
 
-type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
+export type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
+export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'persist' | 'destroy'>;
 
 /**
  * One link after its hello: handshake, records, keepalive and the window. It is open when the first record of
@@ -41,9 +70,11 @@ type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
  */
 export class PeerLink {
   readonly #opened: Opened;
-  readonly #connection: StreamConnection;
+  readonly #connection: LinkStream;
   readonly #port: PeerLinkPort;
   readonly #nonce: Uint8Array;
+  /** A link of requests during its handshake. */
+  #session: Omit<LinkSession, 'unread'> | undefined;
   /** The beginning of the acceptor's nonce. */
   #greeting: Uint8Array = NO_BYTES;
   #writer: RecordWriter | undefined;
@@ -57,7 +88,7 @@ export class PeerLink {
   #silentTicks = 0;
   #idleTicks = 0;
 
-  constructor(opened: Opened, connection: StreamConnection, nonce: Uint8Array, port: PeerLinkPort) {
+  constructor(opened: Opened, connection: LinkStream, nonce: Uint8Array, port: PeerLinkPort) {
     this.#opened = opened;
     this.#connection = connection;
     this.#nonce = nonce;
@@ -70,13 +101,33 @@ export class PeerLink {
     this.#begin(theirs);
   }
 
+  /** Goes on after the handshake of a link of requests, on this thread or another. */
+  resume({ theirNonce, sendKey, receiveKey, unread }: LinkSession): void {
+    const { keyring, nonces } = this.#port.keys;
+    const keysOf = (key: Uint8Array): LinkKeys => ({
+      keyring: keyring?.withOnly(key),
+      verifyIncoming: true,
+      verifyOutgoing: true,
+      nonces,
+    });
+    this.#writer = new RecordWriter(keysOf(sendKey), this.#nonce, theirNonce);
+    this.#reader = new RecordReader(keysOf(receiveKey), theirNonce, this.#nonce);
+    this.#open();
+    this.#take(unread);
+  }
+
+  /** A key was removed from the keyring. */
+  expire(): void {
+    if (!this.#port.session) return;
+    if (this.#isOpen) this.#port.emit({ kind: 'expired', id: this.#opened.id });
+    else this.#fail('the keys have changed', false);
+  }
+
   read(chunk: Uint8Array): void {
     if (this.#isClosed) return;
     this.#silentTicks = 0;
     this.#port.count(0, chunk.length);
-    const rest = this.#reader ? chunk : this.#readNonce(chunk);
-    const code = this.#reader?.push(rest, (record) => this.#receive(record)) ?? REJECT.none;
-    if (code !== REJECT.none) this.#refuse(code);
+    this.#take(this.#reader ? chunk : this.#readNonce(chunk));
   }
 
   /** The stream has ended. */
@@ -90,6 +141,7 @@ export class PeerLink {
   }
 
   tick(): void {
+    if (this.#silentTicks >= KEEPALIVE_TICKS && this.#isOpen && this.#port.session?.isStalled()) this.#silentTicks = 0;
     if (++this.#silentTicks > this.#port.silentTicksMax) this.#fail('nothing has arrived for too long', false);
     else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send({ flags: 0, credit: 0, data: NO_BYTES });
   }
@@ -112,16 +164,45 @@ export class PeerLink {
   #begin(theirs: Uint8Array): void {
     this.#writer = new RecordWriter(this.#port.keys, this.#nonce, theirs);
     this.#reader = new RecordReader(this.#port.keys, theirs, this.#nonce);
-    this.#send({ flags: 0, credit: 0, data: NO_BYTES });
+    if (this.#port.session) {
+      const sendKey = sessionKeyOf(this.#port.keys, this.#nonce, theirs);
+      this.#session = { theirNonce: theirs, sendKey, receiveKey: NO_BYTES };
+    }
+    this.#send({ flags: 0, credit: 0, data: this.#session?.sendKey ?? NO_BYTES });
   }
 
-  #receive({ flags, credit, data }: LinkRecord): void {
+  #take(bytes: Uint8Array): void {
+    const reader = this.#reader;
+    const code = reader?.push(bytes, this.#session ? this.#receiveKey : this.#receive) ?? REJECT.none;
+    if (code !== REJECT.none) this.#refuse(code);
+    else if (reader?.unread && this.#session) this.#endHandshake({ ...this.#session, unread: reader.unread });
+  }
+
+  readonly #receiveKey = ({ flags, data }: LinkRecord): 'last' => {
+    if (data.length !== (flags & RECORD_FLAG.encrypted ? SESSION_KEY_BYTES : 0)) this.#refuse(REJECT.fieldInvalid);
+    else if (this.#session) this.#session = { ...this.#session, receiveKey: data };
+    return 'last';
+  };
+
+  #endHandshake(session: LinkSession): void {
+    this.#session = undefined;
+    if (this.#isClosed) return;
+    this.#connection.persist?.();
+    if (this.#port.session?.handOver(session)) this.#isClosed = true;
+    else this.resume(session);
+  }
+
+  #open(): void {
+    this.#isOpen = true;
+    this.#port.emit(this.#opened);
+  }
+
+  readonly #receive = ({ flags, credit, data }: LinkRecord): void => {
     if (this.#isClosed) return;
     const { id } = this.#opened;
     if (!this.#isOpen) {
-      this.#isOpen = true;
       this.#connection.persist?.();
-      this.#port.emit(this.#opened);
+      this.#open();
     }
     this.#untakenBytes += data.length;
     if (this.#untakenBytes > WINDOW_BYTES) {
@@ -131,7 +212,7 @@ export class PeerLink {
     if (data.length > 0 || credit > 0) this.#port.emit({ kind: 'data', id, data, credit });
     if (flags & RECORD_FLAG.receipt) this.#port.emit({ kind: 'receipt', id });
     if (flags & RECORD_FLAG.wantsReceipt) this.#send({ flags: RECORD_FLAG.receipt, credit: 0, data: NO_BYTES });
-  }
+  };
 
   #send(record: LinkRecord): void {
     if (this.#isClosed || !this.#writer) return;

@@ -3,26 +3,29 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { atOnce } from '../../util/sliced-task.ts';
-import { LINKS_LAYER, STATUS } from '../../wire/constants.ts';
+import { LINKS_LAYER, MESSAGING_BIT, REJECT, STATUS } from '../../wire/constants.ts';
 import { NONCE_BYTES, systemNonces } from '../../wire/crypto.ts';
 import { encodeHello, LINK, type LinkHello, type LinkKeys, type LinkKind } from '../../wire/link.ts';
 import { whyFailed } from '../stream-problems.ts';
 import type { NodeWorld } from '../world.ts';
-import { PeerLink } from './peer-link.ts';
+import type { Handover } from './handed-links.ts';
+import { type LinkSession, type Opened, PeerLink, TICK_MS } from './peer-link.ts';
 
-/** Interval of the keepalive timer, ms. It runs only while there are links. */
-const TICK_MS = 1000;
 /** A link may be silent for `tcpTimeoutMs`, but at least for two keepalive intervals. */
 const SILENT_TICKS_MIN = 5;
+/** A link of requests also waits until the other side can have announced that its program is blocked. */
+const SESSION_TICKS_MIN = 10;
 
 /** Whoever has the calls that the links carry. */
 export interface LinkOwner {
   deliver(events: readonly LinkEvent[]): void;
+  /** Takes a link of requests away from the engine. Returns false when it cannot. */
+  handOver?(link: Handover, connection: StreamConnection): boolean;
 }
 
 export type LinkWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'connect' | 'onLinkFault'>;
 
-/** The links of one kind of a node, on the engine's thread. */
+/** The links of one owner, on the engine's thread. Those of LINK.program include the links of requests. */
 export class PeerLinks {
   readonly #engine: GossipEngine;
   readonly #world: LinkWorld;
@@ -32,6 +35,9 @@ export class PeerLinks {
   readonly #links = new Map<number, PeerLink>();
   /** Ids of links that have no stream yet. */
   readonly #connecting = new Set<number>();
+  /** The addresses of the members at the links that were handed over and are not closed yet. */
+  readonly #handed = new Map<number, Address>();
+  readonly #stopFollowingKeys: (() => void) | undefined;
   #events: LinkEvent[] = [];
   #acceptedCount = 0;
   #lastAcceptedId = 0;
@@ -45,6 +51,11 @@ export class PeerLinks {
     this.#owner = owner;
     const { keyring, verifyIncoming, verifyOutgoing, nonces = systemNonces() } = engine.config;
     this.#keys = { keyring, verifyIncoming, verifyOutgoing, nonces };
+    let keyCount = keyring?.size ?? 0;
+    this.#stopFollowingKeys = keyring?.onChange(() => {
+      if (keyring.size < keyCount) this.#expire();
+      keyCount = keyring.size;
+    });
   }
 
   run(commands: readonly LinkCommand[]): void {
@@ -52,7 +63,9 @@ export class PeerLinks {
     for (const command of commands) {
       const { id } = command;
       if (command.kind === 'write') this.#links.get(id)?.write(command.data, command.credit, command.wantsReceipt);
-      else if (command.kind === 'open') this.#open(id, command.member);
+      else if (command.kind === 'open') this.#open(id, command.member, command.isForRequests);
+      else if (command.kind === 'count') this.#count(command);
+      else if (this.#handed.has(id)) this.#forget(id);
       else if (!this.#connecting.delete(id)) this.#links.get(id)?.close();
     }
   }
@@ -67,7 +80,8 @@ export class PeerLinks {
       return undefined;
     }
     this.#acceptedCount++;
-    const link = this.#add(--this.#lastAcceptedId, hello.from, member.address, connection, this.#nonce());
+    const opened = { kind: 'opened', id: --this.#lastAcceptedId, member: hello.from, address: member.address } as const;
+    const link = this.#add(opened, hello.kind, connection, this.#nonce());
     link.welcome(hello.nonce);
     return link;
   }
@@ -77,51 +91,80 @@ export class PeerLinks {
     this.#flush();
     this.#isStopped = true;
     this.#cancelTick?.();
+    this.#stopFollowingKeys?.();
     this.#connecting.clear();
   }
 
-  #open(id: number, member: string): void {
+  #open(id: number, member: string, isForRequests: boolean): void {
     const fail = (why: string): void => {
       if (this.#connecting.delete(id)) this.#emit({ kind: 'closed', id, why, isFault: false });
     };
     this.#connecting.add(id);
     const found = this.#engine.member(member);
-    if (!found || (this.#engine.sharedLayers(member) & (1 << LINKS_LAYER)) === 0) {
+    const layers = this.#engine.sharedLayers(member);
+    if (!found || (layers & (1 << LINKS_LAYER)) === 0) {
       fail('it is not a live member that accepts links');
       return;
     }
     const { address } = found;
+    const kind = isForRequests && layers & MESSAGING_BIT ? LINK.requests : this.#kind;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
-      else if (this.#connecting.delete(id)) this.#greet(id, member, address, outcome);
+      else if (this.#connecting.delete(id)) this.#greet({ kind: 'opened', id, member, address }, kind, outcome);
       else outcome.destroy();
     });
   }
 
-  #greet(id: number, member: string, address: Address, connection: StreamConnection): void {
+  #greet(opened: Opened, kind: LinkKind, connection: StreamConnection): void {
     const nonce = this.#nonce();
-    const link = this.#add(id, member, address, connection, nonce);
+    const link = this.#add(opened, kind, connection, nonce);
     connection.onData((chunk) => link.read(chunk));
     connection.onEnd((error) => link.end(error));
-    const hello = encodeHello({ kind: this.#kind, nonce, from: this.#engine.config.name, to: member });
+    const hello = encodeHello({ kind, nonce, from: this.#engine.config.name, to: opened.member });
     connection.write(atOnce(this.#engine.sealStream(hello, true)));
   }
 
-  #add(id: number, member: string, address: Address, connection: StreamConnection, nonce: Uint8Array): PeerLink {
+  #add(opened: Opened, kind: LinkKind, connection: StreamConnection, nonce: Uint8Array): PeerLink {
     const engine = this.#engine;
-    const link = new PeerLink({ kind: 'opened', id, member, address }, connection, nonce, {
+    const { id, member, address } = opened;
+    const hasSession = kind === LINK.requests;
+    const ticksMin = hasSession ? SESSION_TICKS_MIN : SILENT_TICKS_MIN;
+    const silentTicksMax = Math.max(ticksMin, engine.config.tcpTimeoutMs / TICK_MS);
+    const handOver = (session: LinkSession): boolean => {
+      if (this.#isStopped) return false;
+      // The owner may close it at once.
+      this.#handed.set(id, address);
+      const isTaken = this.#owner.handOver?.({ opened, nonce, session, silentTicksMax }, connection) === true;
+      (isTaken ? this.#links : this.#handed).delete(id);
+      return isTaken;
+    };
+    const link = new PeerLink(opened, connection, nonce, {
       keys: this.#keys,
-      silentTicksMax: Math.max(SILENT_TICKS_MIN, engine.config.tcpTimeoutMs / TICK_MS),
+      silentTicksMax,
+      session: hasSession ? { handOver, isStalled: () => engine.member(member)?.stalled === true } : undefined,
       emit: (event) => this.#emit(event),
       reject: (code) => engine.noteStreamError(code, connection.remote),
       count: (sent, received) => id > 0 && engine.noteStreamBytes(address, sent, received),
-      forget: () => {
-        if (this.#links.delete(id) && id < 0) this.#acceptedCount--;
-      },
+      forget: () => this.#forget(id),
     });
     this.#links.set(id, link);
     this.#cancelTick ??= this.#world.after(TICK_MS, () => this.#tick());
     return link;
+  }
+
+  #forget(id: number): void {
+    if ((this.#handed.delete(id) || this.#links.delete(id)) && id < 0) this.#acceptedCount--;
+  }
+
+  #count({ id, sent, received, code }: Extract<LinkCommand, { readonly kind: 'count' }>): void {
+    const address = this.#handed.get(id);
+    if (address && id > 0) this.#engine.noteStreamBytes(address, sent, received);
+    if (code !== REJECT.none) this.#engine.noteStreamError(code, address);
+  }
+
+  #expire(): void {
+    for (const link of this.#links.values()) link.expire();
+    for (const id of this.#handed.keys()) this.#emit({ kind: 'expired', id });
   }
 
   #nonce(): Uint8Array {

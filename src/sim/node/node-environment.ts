@@ -11,6 +11,8 @@ export interface NodeEnvironment {
   turn<T>(step: (nowMs: number) => T): T;
   /** Addresses by the names of nodes. */
   addressOf(name: string): Address | undefined;
+  /** True while the program of this node is blocked, which a real node would announce as a stall. */
+  isBlocked(name: string): boolean;
   /** The program has received an answer, so its promises may settle now. */
   onInput(): void;
   /** Ends the node. */

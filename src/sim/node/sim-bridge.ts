@@ -11,10 +11,14 @@ import { type ClusterStats, statsOfEngine } from '../../cluster/bridge/stats.ts'
 import { Cluster } from '../../cluster/cluster.ts';
 import type { SharedTableReader } from '../../cluster/members/shared-table.ts';
 import { CommandRunner } from '../../cluster/runtime/command-runner.ts';
+import { HandedLinks, type Handover } from '../../driver/links/handed-links.ts';
+import type { LinkStream } from '../../driver/links/peer-link.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { StreamConnection } from '../../transport/stream-connection.ts';
 import { STATUS } from '../../wire/constants.ts';
+import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { NodeEnvironment } from './node-environment.ts';
 import type { SimNode } from './sim-node.ts';
@@ -52,6 +56,7 @@ export class SimBridge implements Bridge {
   readonly #environment: NodeEnvironment;
   readonly #sink: RuntimeSink;
   readonly #commands: CommandRunner;
+  readonly #links: HandedLinks;
   #events: GossipEvent[] = [];
   #isWaking = false;
   #isOver = false;
@@ -73,13 +78,17 @@ export class SimBridge implements Bridge {
       leaving: () => node.rejoiner.stop(),
       stop: async () => this.#stop(),
     });
+    const { keyring, nonces = systemNonces() } = node.engine.config;
+    this.#links = new HandedLinks({
+      clock: environment.clock,
+      keys: () => ({ keyring, verifyIncoming: true, verifyOutgoing: true, nonces }),
+      isStalled: environment.isBlocked,
+      toEngine: (commands) => node.driver.links?.run(commands),
+      toCalls: (events) => sink.peerLinks(events),
+    });
     node.driver.linkOwner = {
-      deliver: (events) => {
-        if (this.#isOver) return;
-        environment.onInput();
-        if (node.backlog) node.backlog.push(() => sink.peerLinks(events));
-        else sink.peerLinks(events);
-      },
+      deliver: (events) => this.#toProgram(() => sink.peerLinks(events)),
+      handOver: (link, connection) => this.#handOver(link, connection),
     };
     // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
     // Cluster.start().
@@ -105,7 +114,34 @@ export class SimBridge implements Bridge {
   }
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
-    if (!this.#isOver) this.#node.driver.links?.run(commands);
+    if (!this.#isOver) this.#links.run(commands);
+  }
+
+  /** Runs a step of the program, unless it is blocked. Then the step waits. */
+  #toProgram(run: () => void): void {
+    if (this.#isOver) return;
+    this.#environment.onInput();
+    if (this.#node.backlog) this.#node.backlog.push(run);
+    else run();
+  }
+
+  #handOver(link: Handover, connection: StreamConnection): true {
+    let onData: (chunk: Uint8Array) => void;
+    let onEnd: (error: Error | undefined) => void;
+    connection.onData((chunk) => this.#toProgram(() => onData(chunk)));
+    connection.onEnd((error) => this.#toProgram(() => onEnd(error)));
+    const stream: LinkStream = {
+      onData: (handler) => {
+        onData = handler;
+      },
+      onEnd: (handler) => {
+        onEnd = handler;
+      },
+      write: (bytes, sent) => connection.write(bytes, sent),
+      destroy: () => connection.destroy(),
+    };
+    this.#toProgram(() => this.#links.adopt(link, stream));
+    return true;
   }
 
   members(): readonly MemberInfo[] {

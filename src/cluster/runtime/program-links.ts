@@ -1,0 +1,28 @@
+import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
+import { HandedLinks } from '../../driver/links/handed-links.ts';
+import type { Cipher } from '../../kernels/contract.ts';
+import { loadNative } from '../../kernels/native.ts';
+import { nodeCipher, systemNonces } from '../../wire/crypto.ts';
+import { Keyring } from '../../wire/keyring.ts';
+import type { LinkKeys } from '../../wire/link.ts';
+import { systemClock } from '../bridge/system-clock.ts';
+
+/** The links that an engine's worker thread hands to the program's thread. */
+export function programLinks(
+  isStalled: (member: string) => boolean,
+  toEngine: (commands: readonly LinkCommand[]) => void,
+  toCalls: (events: readonly LinkEvent[]) => void,
+): HandedLinks {
+  return new HandedLinks({ clock: systemClock(true), keys: threadKeys, isStalled, toEngine, toCalls });
+}
+
+function threadKeys(): LinkKeys {
+  // A bundle may have the addon only beside the worker file.
+  const AesGcm = loadNative().addon?.['AesGcm'] as (new (key: Uint8Array) => Cipher) | undefined;
+  return {
+    keyring: new Keyring().useCiphers(AesGcm ? (key) => new AesGcm(key) : nodeCipher),
+    verifyIncoming: true,
+    verifyOutgoing: true,
+    nonces: systemNonces(() => 1000 * Date.now()),
+  };
+}

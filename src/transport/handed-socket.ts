@@ -1,0 +1,39 @@
+import { Socket } from 'node:net';
+import type { StreamConnection } from './stream-connection.ts';
+
+/** All sockets of a thread read into it, because a chunk is only valid during its call. */
+let readBuffer: Uint8Array | undefined;
+const READ_BYTES = 64 * 1024;
+
+/** The stream of a descriptor that another thread has detached. It does not keep the process alive. */
+export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'destroy'> {
+  readonly #socket: Socket;
+  #onData: (chunk: Uint8Array) => void = () => {};
+
+  constructor(fd: number) {
+    readBuffer ??= new Uint8Array(READ_BYTES);
+    const callback = (length: number, buffer: Uint8Array): boolean => {
+      this.#onData(buffer.subarray(0, length));
+      return true;
+    };
+    const options = { fd, readable: true, writable: true, onread: { buffer: readBuffer, callback } };
+    this.#socket = new Socket(options).unref().on('error', () => {});
+  }
+
+  onData(handler: (chunk: Uint8Array) => void): void {
+    this.#onData = handler;
+  }
+
+  onEnd(handler: (error: Error | undefined) => void): void {
+    this.#socket.once('close', () => handler(this.#socket.errored ?? undefined));
+    this.#socket.once('end', () => this.destroy());
+  }
+
+  write(bytes: Uint8Array, sent?: () => void): void {
+    if (!this.#socket.destroyed) this.#socket.write(bytes, (error) => error || sent?.());
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+}
