@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -154,6 +154,10 @@ out/pubsub/package.json: bench/pubsub/clients.json
 actors: build ## Durable actors beside plain UPDATEs, and a million keys (2 minutes; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/actors.ts $(ARGS)
+
+alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, after a crash (2 minutes)
+	@node scripts/interop.mjs --prepare postgres
+	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
 	@$(NODE_TS) bench/fast/detection.ts $(ARGS)

@@ -14,7 +14,7 @@ const OUT = join(root, 'out', 'interop');
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
 const PREVIOUS = '8f92703';
-const RELEASED = 'd7fbcc63';
+const RELEASED = '628c7aa1';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -76,7 +76,9 @@ const SUITES = {
     },
   },
   postgres: { prepare: preparePostgres },
-  'actors-upgrade': { prepare: () => ({ ...preparePostgres(), FIRST_ACTORS: buildVersion('d7fbcc63') }) },
+  'actors-upgrade': {
+    prepare: () => ({ ...preparePostgres(), FIRST_ACTORS: buildVersion('d7fbcc63'), RELEASED: buildVersion(RELEASED) }),
+  },
   ecosystem: {
     wrapper: isolation,
     prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackHaproxy() }),

@@ -179,6 +179,46 @@ export const BUGS = [
     to: 'new RecordReader(keysOf(sendKey), theirNonce, this.#nonce);',
     trial: 'chaos',
   },
+  {
+    name: 'expired-probe',
+    what: 'a host answers a ping without waiting for the probe of its store',
+    file: 'src/shards/shard-host.ts',
+    from: '!(await this.#store.check())',
+    to: 'this.#store.check() !== true',
+    trial: 'actors',
+  },
+  {
+    name: 'uncleared-alarm',
+    what: "the commit of an alarm's handler does not clear the alarm",
+    file: 'src/actors/invoke.ts',
+    from: '  const { at, failures } = stored.alarm;\n',
+    to: '  const { at, failures } = stored.alarm;\n  invocation.run.alarm = stored.alarm;\n',
+    trial: 'actors',
+  },
+  {
+    name: 'trusted-timer',
+    what: 'a timer runs the handler without checking that the stored alarm is due',
+    file: 'src/actors/invoke.ts',
+    from: ' || stored.alarm.dueAt > host.wallMs()',
+    to: '',
+    trial: 'actors',
+  },
+  {
+    name: 'single-poll',
+    what: 'a shard is polled for alarms only when it opens',
+    file: 'src/actors/alarms/scheduler.ts',
+    from: '    for (const id of this.#shards.keys()) this.#refill(id);\n',
+    to: '',
+    trial: 'actors',
+  },
+  {
+    name: 'kept-state',
+    what: 'a handoff leaves the state of a shard behind',
+    file: 'src/shards/offers.ts',
+    from: 'new Copy(id, epoch, lineage, state)',
+    to: 'new Copy(id, epoch, lineage, undefined)',
+    trial: 'shards',
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

@@ -128,6 +128,7 @@ export {
 export { NetTransport, type NetTransportOptions } from './transport/net-transport.ts';
 export type { StreamConnection, Transport, TransportHandlers, TransportStats } from './transport/transport.ts';
 export { type Address, formatAddress } from './util/address.ts';
+export type { AlarmStats } from './util/alarm-stats.ts';
 export { ERROR_CODES, type ErrorCode, HearsayError } from './util/errors.ts';
 export type { EventBuffer } from './util/event-buffer.ts';
 export type { Latency } from './util/latency.ts';

@@ -32,7 +32,7 @@ await Promise.all([start(), start(), start()]);
 const client = new Client();
 void client.run(cluster.registry(), '/lobby');
 
-console.log('Type a line, /crash or /deploy. Ctrl-D ends the chat.');
+console.log('Type a line, /remind TEXT, /crash or /deploy. Ctrl-D ends the chat.');
 for await (const line of createInterface({ input: process.stdin })) {
   if (line === '/crash') {
     await stop(client.server, 'SIGKILL');

@@ -16,21 +16,32 @@ export interface Line {
 const [name, ...seeds] = process.argv.slice(2);
 const cluster = await Cluster.start({ name, bind: '127.0.0.1:0', seeds });
 
+function append(lines: Line[], room: string, id: string, text: string): Line {
+  const line = { room, id, number: (lines.at(-1)?.number ?? 0) + 1, text };
+  if (lines.push(line) > 100) lines.shift();
+  return line;
+}
+
 const rooms = actors(cluster, 'rooms', {
-  init: () => ({ lines: [] as Line[] }),
+  init: () => ({ lines: [] as Line[], reminder: '' }),
   methods: {
     history: ({ lines }) => lines,
-    say({ lines }, id: string, text: string): Line {
+    say(room, id: string, text: string): Line {
       // A client repeats a line whose outcome it does not know, so this method is idempotent.
-      const known = lines.find((line) => line.id === id);
+      const known = room.lines.find((line) => line.id === id);
       if (known) return known;
-      const line = { room: this.key, id, number: (lines.at(-1)?.number ?? 0) + 1, text };
-      if (lines.push(line) > 100) lines.shift();
-      return line;
+      if (text.startsWith('/remind ')) {
+        room.reminder = text.replace('/remind', 'reminder:');
+        this.setAlarm(this.now() + 3000);
+      }
+      return append(room.lines, this.key, id, text);
     },
   },
+  // It may run again, and clients show each id once.
+  alarm({ lines, reminder }, { at }) {
+    return publish(append(lines, this.key, `alarm-${at}`, reminder));
+  },
 });
-await rooms.shards.ready();
 
 const roomOf = new WeakMap<WebSocket, string>();
 const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: 1024 });
@@ -40,12 +51,15 @@ function deliver(line: Line): void {
 }
 cluster.subscribe('lines', ({ data }) => deliver(JSON.parse(Buffer.from(data).toString())));
 
+async function publish(line: Line): Promise<void> {
+  deliver(line); // the sender does not receive its own broadcast
+  await cluster.broadcast(JSON.stringify(line), { topic: 'lines', ack: false });
+}
+
 async function say(room: string, message: string): Promise<void> {
   const { id, text } = JSON.parse(message);
   if (typeof id !== 'string' || typeof text !== 'string') throw new TypeError('expected { id, text }');
-  const line = await rooms.get(room).say(id, text);
-  deliver(line); // the sender does not receive its own broadcast
-  await cluster.broadcast(JSON.stringify(line), { topic: 'lines', ack: false });
+  await publish(await rooms.get(room).say(id, text));
 }
 
 async function replay(room: string, socket: WebSocket): Promise<void> {
@@ -59,7 +73,7 @@ server.on('connection', (socket, { url: room = '/' }) => {
   socket.on('error', fail).on('message', (message) => say(room, String(message)).catch(fail));
   replay(room, socket).catch(fail);
 });
-await once(server, 'listening');
+await Promise.all([once(server, 'listening'), rooms.shards.ready()]);
 const { port } = server.address() as AddressInfo;
 await cluster.registry().register({ name: 'chat', port });
 

@@ -67,6 +67,14 @@ groups:
           summary: 'Hosts of {{ $labels.name }} that cannot use their store: {{ $value }}.'
           description: '`hearsay shards NAME` shows the error of the store.'
 
+      - alert: HearsayAlarmsFailing
+        expr: max by (job, name) (hearsay_alarm_problem) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Alarms of {{ $labels.name }} fail or are overdue.
+          description: '`hearsay shards NAME` shows the key and the error, or the delay.'
+
       # From the members that call. A call that a method has refused is an ordinary result.
       - alert: HearsayShardCallsFailing
         expr: |

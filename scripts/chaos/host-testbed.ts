@@ -16,6 +16,9 @@ export function hostTestbedOf<Program, Entry>(
     get nowMs() {
       return testbed.nowMs;
     },
+    get wallMs() {
+      return Date.now();
+    },
     wait: (ms) => testbed.wait(ms),
     async start(name, seeds) {
       await run.start({ name, seeds });

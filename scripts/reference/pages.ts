@@ -23,7 +23,7 @@ export const PAGES: readonly Page[] = [
   main('members', /\/members\/|\/events\/|nearest|owners|zones|tags|event-buffer/, 'members, events and zones'),
   main('messages', /delivery|combined|requests|topics/, 'broadcasts, requests and topics'),
   main('services', /^\.\/registry\//, 'service discovery'),
-  main('shards', /shards/, 'shards and singletons'),
+  main('shards', /shards|alarm/, 'shards and singletons'),
   main('maps', /^\.\/state\/|features\/map/, 'replicated maps'),
   main('admin', /admin|key|stats|suspicion|calls\/|latency/, 'diagnostics, statistics and keys'),
   main('layers', /protocol\/layer/, 'protocol plugins'),

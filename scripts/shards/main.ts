@@ -36,6 +36,9 @@ const unused = (): never => {
 };
 const testbed: ShardTestbed = {
   ...ledgerFile(ledger),
+  get wallMs() {
+    return Date.now();
+  },
   get nowMs() {
     return performance.now();
   },

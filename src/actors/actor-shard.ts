@@ -1,16 +1,16 @@
 import type { ShardClock } from '../index.ts';
 import { REDIRECT } from '../util/actor-hooks.ts';
+import type { ShardAlarms } from './alarms/shard-alarms.ts';
 import { isCallRefused } from './call-refused.ts';
 import type { Deadline } from './deadline.ts';
-import type { Definition } from './definition.ts';
-import { invoke } from './invoke.ts';
+import { type Effect, invoke, invokeAlarm } from './invoke.ts';
+import type { MethodHost } from './method-context.ts';
 import { Run } from './run.ts';
 import type { States } from './states.ts';
-import { encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
+import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /** What the shards of one host share. */
-export interface ActorHost {
-  readonly definition: Definition;
+export interface ActorHost extends MethodHost {
   readonly clock: ShardClock;
   /** For methods. */
   readonly deadline: Deadline;
@@ -33,14 +33,20 @@ interface Mailbox {
 }
 
 /** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
-export class ActorShard<S extends States = States> {
-  readonly states: S;
+export class ActorShard {
+  readonly states: States;
   readonly #host: ActorHost;
+  readonly #alarms: ShardAlarms | undefined;
   readonly #mailboxes = new Map<string, Mailbox>();
   #isClosed = false;
 
-  constructor(host: ActorHost, statesOf: (isBusy: (key: string) => boolean) => S) {
+  constructor(
+    host: ActorHost,
+    alarms: ShardAlarms | undefined,
+    statesOf: (isBusy: (key: string) => boolean) => States,
+  ) {
     this.#host = host;
+    this.#alarms = alarms;
     this.states = statesOf((key) => this.#mailboxes.has(key));
   }
 
@@ -69,9 +75,11 @@ export class ActorShard<S extends States = States> {
     for (const { run } of this.#mailboxes.values()) run?.abort(new Error('the shard of the actor has closed'));
   }
 
-  #refusalOf({ size, run }: Mailbox, key: string, { method, chain }: Request): Refusal | undefined {
+  #refusalOf({ size, run }: Mailbox, key: string, request: Request): Refusal | undefined {
+    const { method, chain } = request;
     const { name, methods, mailbox } = this.#host.definition;
     if (this.#isClosed) return MOVED;
+    if (request === ALARM) return undefined;
     if (!methods.has(method))
       return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
     if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
@@ -86,7 +94,9 @@ export class ActorShard<S extends States = States> {
 
   /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
   async #run(mailbox: Mailbox, key: string, request: Request): Promise<Answer> {
-    const { definition, deadline, clock } = this.#host;
+    const host = this.#host;
+    const { definition, clock } = host;
+    const isAlarm = request === ALARM;
     const run = new Run(request.chain, [definition.name, key, this.#host.nextRun()], clock);
     mailbox.size++;
     if (mailbox.run) {
@@ -102,22 +112,26 @@ export class ActorShard<S extends States = States> {
       }
     }
     mailbox.run = run;
-    let outcome: string | { readonly error: unknown };
+    let outcome: Effect | { readonly error: unknown };
+    let hasAlarmChanged = false;
     try {
       const opening = this.states.session();
       const session = opening instanceof Promise ? await opening : opening;
-      const reading = session.read(key);
+      const reading = session.read(key, isAlarm);
       const stored = reading instanceof Promise ? await reading : reading;
       if (this.#isClosed) throw MOVED;
       run.session = session;
-      const running = invoke({ definition, deadline, key, request, run }, stored);
-      const { answer, state } = running instanceof Promise ? await running : running;
-      if (state !== stored) session.write(key, state);
-      outcome = answer;
+      const running = (isAlarm ? invokeAlarm : invoke)({ host, key, request, run }, stored);
+      outcome = running instanceof Promise ? await running : running;
+      // The handler was aborted, which is no failure of its own.
+      if (outcome.failure && this.#isClosed) throw MOVED;
+      // A host that knows no alarms leaves the alarm behind when it deletes an actor.
+      if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state);
+      hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
       // The state cannot be read. Each waiting call would take a timeout of its own to find that out.
-      if (!run.session && error instanceof Refusal) refuseWaiting(mailbox, error);
+      if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
     passTurn(mailbox);
@@ -130,9 +144,11 @@ export class ActorShard<S extends States = States> {
     }
     run.release();
     this.#leave(mailbox, key);
-    if (typeof outcome !== 'string') return answerOf(outcome.error);
-    mailbox.answer = outcome;
-    return outcome;
+    if ('error' in outcome) return answerOf(outcome.error);
+    if (isAlarm) this.#alarms?.onRun(key, outcome, hasAlarmChanged);
+    else if (hasAlarmChanged) this.#alarms?.plan(key, outcome.state?.alarm?.dueAt);
+    mailbox.answer = outcome.answer;
+    return outcome.answer;
   }
 
   #leave(mailbox: Mailbox, key: string): void {

@@ -26,9 +26,9 @@ export function outputGate(): Promise<unknown> | undefined {
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
-/** `call` calls `method`. */
-export function runInScope(run: Run, method: object, call: () => unknown): unknown {
-  const isAsync = returnsPromise.has(method) || Symbol.toStringTag in method;
+/** `call` calls `method`. An alarm is always tracked, because an untracked run would hold up unrelated calls. */
+export function runInScope(run: Run, method: object, isAlarm: boolean, call: () => unknown): unknown {
+  const isAsync = isAlarm || returnsPromise.has(method) || Symbol.toStringTag in method;
   const outer = synchronous;
   synchronous = run;
   try {

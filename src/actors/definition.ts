@@ -2,8 +2,8 @@ import { invalidArgument } from '../util/error-helpers.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { AS_IS, converted, MS, NUMBER } from '../util/options.ts';
-import { type ActorStore, TIMEOUT_MS } from './store.ts';
-import type { ActorContext, ActorsOptions } from './types.ts';
+import { type ActorStore, keepsAlarms, TIMEOUT_MS } from './store.ts';
+import type { ActorsOptions, AlarmContext } from './types.ts';
 
 const MAILBOX = 1024;
 const COUNT = 256;
@@ -15,18 +15,21 @@ const INT32_MAX = 2 ** 31 - 1;
 export const RESERVED_METHODS: readonly string[] = ['then', 'toJSON'];
 
 const FORMS = {
-  ...{ init: AS_IS, methods: AS_IS, store: AS_IS, migrate: AS_IS, onLoss: AS_IS },
+  ...{ init: AS_IS, methods: AS_IS, alarm: AS_IS, store: AS_IS, migrate: AS_IS, onLoss: AS_IS },
   ...{ version: NUMBER, mailbox: NUMBER, count: NUMBER, quorum: NUMBER },
   ...{ idleMs: MS, timeoutMs: MS, takeoverMs: MS, minUptimeMs: MS },
 };
 
-export type Method = (this: ActorContext, state: unknown, ...args: unknown[]) => unknown;
+export type Method = (this: AlarmContext, state: unknown, ...args: unknown[]) => unknown;
 
 /** The checked options of a host. cluster.shards() checks those that it gets. */
 export interface Definition {
   readonly name: string;
   readonly init: (key: string) => unknown;
   readonly methods: ReadonlyMap<string, Method>;
+  readonly alarm: Method | undefined;
+  /** Why its actors can have no alarms. */
+  readonly alarmProblem: string | undefined;
   readonly store: ActorStore | undefined;
   readonly version: number;
   readonly migrate: ((state: unknown, version: number) => unknown) | undefined;
@@ -41,7 +44,7 @@ export interface Definition {
 export function definitionOf(name: string, given: ActorsOptions<unknown, unknown>): Definition {
   if (typeof given !== 'object' || given === null)
     throw invalidArgument('actors: expected options with `init` and `methods`');
-  const { init, store, migrate, onLoss, ...options } = converted(given, FORMS);
+  const { init, alarm, store, migrate, onLoss, ...options } = converted(given, FORMS);
   const { version = 1, mailbox = MAILBOX, timeoutMs = TIMEOUT_MS, idleMs = store ? STORED_IDLE_MS : 0 } = options;
   const { count = COUNT, quorum, minUptimeMs, takeoverMs = store ? undefined : MEMORY_TAKEOVER_MS } = options;
   const methods = new Map(Object.entries(Object(options.methods)) as [string, Method][]);
@@ -55,7 +58,7 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
     expect(typeof method === 'function', `methods.${field}`, 'a function');
     expect(!RESERVED_METHODS.includes(field), `methods.${field}`, 'another name, because JavaScript calls this one');
   }
-  for (const [field, callback] of Object.entries({ migrate, onLoss }))
+  for (const [field, callback] of Object.entries({ alarm, migrate, onLoss }))
     expect(callback === undefined || typeof callback === 'function', field, 'a function');
   const isStore = [store?.acquire, store?.load, store?.commit].every((operation) => typeof operation === 'function');
   expect(store === undefined || isStore, 'store', 'a store, such as postgresStore(pool)');
@@ -64,5 +67,12 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
   expect(isIntegerWithin(idleMs, 0, INT32_MAX), 'idleMs', `a whole number from 0 to ${INT32_MAX}`);
   if (problems.length > 0) throw invalidArgument(`actors: ${problems.join('; ')}`);
   const placement = { count, quorum, takeoverMs, minUptimeMs } as Definition['placement'];
-  return { name, init, methods, store, version, migrate, onLoss, idleMs, timeoutMs, mailbox, placement };
+  const alarms = { alarm: alarm as Method | undefined, alarmProblem: alarmProblemOf(alarm, store) };
+  return { name, init, methods, ...alarms, store, version, migrate, onLoss, idleMs, timeoutMs, mailbox, placement };
+}
+
+function alarmProblemOf(handler: unknown, store: ActorStore | undefined): string | undefined {
+  if (!handler) return 'alarms need the option `alarm`, their handler';
+  if (store && !keepsAlarms(store)) return 'alarms need a store with loadActor(), commitActors() and nextAlarms()';
+  return undefined;
 }

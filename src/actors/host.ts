@@ -1,53 +1,79 @@
 // Actors as the callbacks of shards.
 
-import type { Cluster, ShardGain, ShardLoss, Shards } from '../index.ts';
-import { ACTOR_HOOKS, type HostHooks } from '../util/actor-hooks.ts';
+import type { Cluster, ShardGain, ShardLoss, Shards, ShardsOptions } from '../index.ts';
+import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.ts';
 import { type ActorHost, ActorShard } from './actor-shard.ts';
+import { AlarmScheduler, type AlarmSource } from './alarms/scheduler.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
-import { countActors, MemoryStates, mergeShards, unpack } from './memory-states.ts';
+import { MemoryStates } from './memory-states.ts';
+import { countActors, mergeShards, unpack } from './packed-shard.ts';
 import type { States } from './states.ts';
 import type { ActorStore } from './store.ts';
 import { StoreClient } from './store-client.ts';
 import { StoredStates } from './stored-states.ts';
-import { decodeRequest, describeRequest } from './wire.ts';
+import { ALARM, decodeRequest, describeRequest } from './wire.ts';
 
 /** The part of a Cluster that actors use. */
 export type ActorsCluster = Pick<Cluster, 'shards' | 'self'>;
 
-const HOOKS: HostHooks<ActorShard> = {
-  describe: describeRequest,
-  release: (shard) => shard.release(),
-  distrust: ({ states }) => states.distrust?.(),
-  countActors,
-};
+/** What differs between a host with a store and one without. */
+interface Storage {
+  readonly callbacks: ShardsOptions<ActorShard> & { readonly [ACTOR_HOOKS]: HostHooks<ActorShard> };
+  readonly nextAlarms: AlarmSource;
+}
+
+/** What both kinds of storage build on. */
+interface Host extends ActorHost {
+  readonly hooks: HostHooks<ActorShard>;
+  open(gain: ShardGain, statesOf: (isBusy: (key: string) => boolean) => States): ActorShard;
+}
 
 export function hostActors(cluster: ActorsCluster, definition: Definition): Shards {
-  const { name, store, timeoutMs, placement } = definition;
+  const { name, store, timeoutMs, placement, alarmProblem } = definition;
   let runs = 0;
+  let port: HostPort;
+  let scheduler: AlarmScheduler | undefined;
   const process = `${cluster.self.name}/${cluster.self.startedAt}/${name}/`;
   // Callbacks run only after cluster.shards() has returned.
   const clock: Shards['clock'] = { now: () => shards.clock.now(), after: (ms, run) => shards.clock.after(ms, run) };
-  const host: ActorHost = {
+  const host: Host = {
     definition,
     clock,
     deadline: new Deadline(clock, timeoutMs),
     nextRun: () => process + ++runs,
+    wallMs: () => port.wallMs(),
+    hooks: {
+      attach(given) {
+        port = given;
+        if (!alarmProblem) scheduler = new AlarmScheduler(port, clock, storage.nextAlarms);
+      },
+      alarmStats: () => scheduler?.monitor.stats,
+      describe: describeRequest,
+      release: (shard) => shard.release(),
+      distrust: ({ states }) => states.distrust?.(),
+      countActors,
+    },
+    open({ id, signal }, statesOf) {
+      // The shard may have been given up while `gain` waited for the store.
+      const shard = new ActorShard(host, signal.aborted ? undefined : scheduler?.open(id, signal), statesOf);
+      signal.addEventListener('abort', () => shard.close());
+      return shard;
+    },
   };
-  // With the hooks, `data` is a string, and the answer may be REDIRECT.
+  // With the hooks, `data` is a string or ALARM, and the answer may be REDIRECT.
   const answer = (shard: ActorShard, { key, data }: { readonly key: string; readonly data: unknown }) =>
-    shard.answer(key, decodeRequest(data as string)) as string | Promise<string>;
-  const shards: Shards = store
-    ? cluster.shards(name, { ...placement, answer, ...withStore(host, store, process) })
-    : cluster.shards<ActorShard<MemoryStates>>(name, { ...placement, answer, ...inMemory(host) });
+    shard.answer(key, data === ALARM ? ALARM : decodeRequest(data as string)) as string | Promise<string>;
+  const storage: Storage = store ? withStore(host, store, process) : inMemory(host);
+  const shards: Shards = cluster.shards(name, { ...placement, answer, ...storage.callbacks });
   return shards;
 }
 
-function withStore(host: ActorHost, store: ActorStore, process: string) {
+function withStore(host: Host, store: ActorStore, process: string): Storage {
   const { definition, clock } = host;
   let client: StoreClient;
   const hooks: HostHooks<ActorShard> = {
-    ...HOOKS,
+    ...host.hooks,
     store: {
       attach(port) {
         client = new StoreClient(store, definition, port, clock, process);
@@ -55,37 +81,36 @@ function withStore(host: ActorHost, store: ActorStore, process: string) {
       check: () => client.health.check(),
     },
   };
-  return {
-    [ACTOR_HOOKS]: hooks,
-    async gain(gain: ShardGain): Promise<ActorShard> {
-      const { id, signal, state } = gain;
-      if (state) throw new Error('the previous owner has no store, and this host would drop its actors');
-      await client.verify(id);
-      const shard = { store: client, id, clock, idleMs: definition.idleMs, signal };
-      return open(host, gain, (isBusy) => new StoredStates({ ...shard, isBusy }));
-    },
+  const gain = async (given: ShardGain): Promise<ActorShard> => {
+    const { id, signal, state } = given;
+    if (state) throw new Error('the previous owner has no store, and this host would drop its actors');
+    await client.verify(id);
+    const shard = { store: client, id, clock, idleMs: definition.idleMs, signal };
+    return host.open(given, (isBusy) => new StoredStates({ ...shard, isBusy }));
   };
+  return { callbacks: { [ACTOR_HOOKS]: hooks, gain }, nextAlarms: (...query) => client.nextAlarms(...query) };
 }
 
-function inMemory(host: ActorHost) {
+function inMemory(host: Host): Storage {
   const { idleMs, onLoss } = host.definition;
+  const opened = new Map<number, MemoryStates>();
+  const gain = (given: ShardGain): ActorShard =>
+    host.open(given, (isBusy) => {
+      const states = new MemoryStates(given.state, host.clock, idleMs, isBusy);
+      opened.set(given.id, states);
+      given.signal.addEventListener('abort', () => opened.delete(given.id));
+      return states;
+    });
   const reportLoss = ({ state }: ShardLoss): Promise<unknown> =>
     Promise.all([...(state ? unpack(state) : [])].map(async ([key, { json }]) => onLoss?.(key, JSON.parse(json))));
   return {
-    [ACTOR_HOOKS]: HOOKS,
-    gain: (gain: ShardGain) => open(host, gain, (isBusy) => new MemoryStates(gain.state, host.clock, idleMs, isBusy)),
-    lose: ({ states }: ActorShard<MemoryStates>) => states.pack(),
-    merge: mergeShards,
-    ...(onLoss && { onLoss: reportLoss }),
+    callbacks: {
+      [ACTOR_HOOKS]: host.hooks,
+      gain,
+      lose: ({ states }) => (states as MemoryStates).pack(),
+      merge: mergeShards,
+      ...(onLoss && { onLoss: reportLoss }),
+    },
+    nextAlarms: (shards, until, limit) => shards.flatMap((id) => opened.get(id)?.nextAlarms(id, until, limit) ?? []),
   };
-}
-
-function open<S extends States>(
-  host: ActorHost,
-  { signal }: ShardGain,
-  statesOf: (isBusy: (key: string) => boolean) => S,
-): ActorShard<S> {
-  const shard = new ActorShard(host, statesOf);
-  signal.addEventListener('abort', () => shard.close());
-  return shard;
 }

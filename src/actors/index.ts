@@ -5,14 +5,32 @@ import { invalidArgument } from '../util/error-helpers.ts';
 import { definitionOf } from './definition.ts';
 import { type ActorsCluster, hostActors } from './host.ts';
 import { Stubs } from './stub.ts';
-import type { ActorCallOptions, ActorStub, ActorsOptions, IfJson } from './types.ts';
+import type { ActorCallOptions, ActorStub, ActorsOptions, JsonCheck } from './types.ts';
 
 export { CallRefused } from './call-refused.ts';
 export { type MemoryStoreOptions, memoryStore } from './memory-store.ts';
 export type { PostgresPool } from './postgres/pool.ts';
 export { postgresStore } from './postgres/store.ts';
-export type { ActorStore, StateChanges, StoredState } from './store.ts';
-export type { ActorCallOptions, ActorContext, ActorMethods, ActorStub, ActorsOptions, IfJson } from './types.ts';
+export type {
+  ActorStore,
+  AlarmStore,
+  NextAlarm,
+  StateChanges,
+  StoredActor,
+  StoredAlarm,
+  StoredState,
+} from './store.ts';
+export type {
+  ActorCallOptions,
+  ActorContext,
+  ActorMethods,
+  ActorStub,
+  ActorsOptions,
+  AlarmContext,
+  AlarmRun,
+  IfJson,
+  JsonCheck,
+} from './types.ts';
 
 /** The actors of one name. */
 export interface Actors<Methods> {
@@ -24,7 +42,7 @@ export interface Actors<Methods> {
 
 /**
  * Hosts the actors of a name, and calls them (docs/actors.md). Throws ERR_ARGUMENT_INVALID. The result has the type
- * `never` when the state is not JSON, as with a `Set` or a `Date` in it.
+ * `never` when the state is not JSON, as with a `Set` or a `Date` in it; the compiler's error names the field.
  *
  * ```ts
  * const carts = actors(cluster, 'carts', {
@@ -38,7 +56,7 @@ export function actors<State extends object, Methods>(
   cluster: ActorsCluster,
   name: string,
   options: ActorsOptions<State, Methods>,
-): Actors<Methods> & IfJson<State>;
+): Actors<Methods> & JsonCheck<State>;
 /** Only calls them: `actors<typeof methods>(cluster, 'carts')`. */
 export function actors<Methods>(cluster: ActorsCluster, name: string): Actors<Methods>;
 export function actors(cluster: ActorsCluster, name: string, options?: unknown): Actors<unknown> {

@@ -4,68 +4,84 @@ import { isThenable, runInScope } from './chain.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition, Method } from './definition.ts';
 import { toJson } from './json.ts';
+import { MethodContext, type MethodHost } from './method-context.ts';
 import type { Run } from './run.ts';
-import type { StoredState } from './store.ts';
-import type { ActorContext } from './types.ts';
-import { ACTOR_BYTES_MAX, encodeResult, Refusal, type Request } from './wire.ts';
+import type { StoredActor } from './store.ts';
+import { ACTOR_BYTES_MAX, ALARM, encodeResult, Refusal, type Request } from './wire.ts';
+
+/** A failed alarm runs again after a pause that doubles in this range, ms. */
+const RETRY_MIN_MS = 1000;
+const RETRY_MAX_MS = 300_000;
+const NO_RESULT = encodeResult(undefined);
 
 export interface Effect {
   /** The encoded result. */
   readonly answer: string;
   /** The same object as before the run when nothing has changed. */
-  readonly state: StoredState | undefined;
+  readonly state: StoredActor | undefined;
+  /** The exception of an alarm's handler. */
+  readonly failure?: { readonly error: unknown };
 }
 
 export interface Invocation {
-  readonly definition: Definition;
-  readonly deadline: Deadline;
+  readonly host: MethodHost & { readonly deadline: Deadline };
   readonly key: string;
   readonly request: Request;
   readonly run: Run;
 }
 
 /** Throws or rejects with the program's exception, or a Refusal. */
-export function invoke(invocation: Invocation, stored: StoredState | undefined): Effect | Promise<Effect> {
-  const { definition, deadline, key, request, run } = invocation;
-  const { version } = definition;
-  const method = definition.methods.get(request.method) as Method;
+export function invoke(invocation: Invocation, stored: StoredActor | undefined): Effect | Promise<Effect> {
+  const { host, request, run } = invocation;
+  run.alarm = stored?.alarm;
+  return apply(invocation, host.definition.methods.get(request.method) as Method, request.args, stored);
+}
+
+/** Runs the handler if the alarm is due. The effect of a failure is that the alarm is postponed. */
+export async function invokeAlarm(invocation: Invocation, stored: StoredActor | undefined): Promise<Effect> {
+  const { host } = invocation;
+  if (!stored?.alarm || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
+  const { at, failures } = stored.alarm;
+  try {
+    return await apply(invocation, host.definition.alarm as Method, [{ at, attempt: failures + 1 }], stored);
+  } catch (error) {
+    const dueAt = host.wallMs() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures);
+    return {
+      answer: NO_RESULT,
+      state: { ...stored, alarm: { at, failures: failures + 1, dueAt } },
+      failure: { error },
+    };
+  }
+}
+
+function apply(
+  { host, key, request, run }: Invocation,
+  method: Method,
+  args: readonly unknown[],
+  stored: StoredActor | undefined,
+): Effect | Promise<Effect> {
+  const { definition, deadline } = host;
   const before = currentJson(definition, key, stored);
   const state: unknown = JSON.parse(before);
-  const context = new MethodContext(key, run);
+  const isAlarm = request === ALARM;
+  const context = new MethodContext(key, run, host);
   const finish = (result: unknown): Effect => {
-    const answer = bounded('result', encodeResult(result));
+    // Nobody gets the result of an alarm, so it need not be JSON.
+    const answer = isAlarm ? NO_RESULT : bounded('result', encodeResult(result));
     if (run.deletes) return { answer, state: undefined };
     const json = bounded('state', toJson(state, 'state'));
-    return { answer, state: json === before ? stored : { version, json } };
+    const { alarm } = run;
+    if (json === before && alarm === stored?.alarm) return { answer, state: stored };
+    const { version } = definition;
+    return { answer, state: alarm ? { version, json, alarm } : { version, json } };
   };
-  const result = runInScope(run, method, () => method.call(context, state, ...request.args));
+  const result = runInScope(run, method, isAlarm, () => method.call(context, state, ...args));
   if (!isThenable(result)) return finish(result);
   return deadline.within(`${request.method}()`, result, (overdue) => run.abort(overdue)).then(finish);
 }
 
-/** A class, because an object literal with a getter is slow to create. */
-class MethodContext implements ActorContext {
-  readonly key: string;
-  readonly #run: Run;
-
-  constructor(key: string, run: Run) {
-    this.key = key;
-    this.#run = run;
-  }
-
-  get signal(): AbortSignal {
-    return this.#run.signal;
-  }
-
-  readonly delete = (): void => {
-    this.#run.deletes = true;
-  };
-
-  readonly confirmed = (): Promise<void> => this.#run.confirmed() ?? Promise.resolve();
-}
-
 /** The state in the format of this host. */
-function currentJson({ init, migrate, version }: Definition, key: string, stored: StoredState | undefined): string {
+function currentJson({ init, migrate, version }: Definition, key: string, stored: StoredActor | undefined): string {
   if (!stored) return objectJson(init(key), 'init()');
   if (stored.version === version) return stored.json;
   if (stored.version < version && migrate)

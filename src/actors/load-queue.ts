@@ -8,12 +8,18 @@ export const LOADS_MAX = 128;
  */
 const OVERLOAD_SHARE = 0.25;
 
-/** Gives the loads of one host their turns. */
+interface Waiter {
+  readonly sinceMs: number;
+  end(hasTurn: boolean): void;
+}
+
+/** Gives the loads of one host their turns. Calls go before alarms, so that a burst of alarms refuses no call. */
 export class LoadQueue {
   readonly #clock: ShardClock;
   readonly #limitMs: number;
   /** The oldest first. */
-  readonly #waiting = new Set<{ readonly sinceMs: number; end(hasTurn: boolean): void }>();
+  readonly #calls = new Set<Waiter>();
+  readonly #alarms = new Set<Waiter>();
   #running = 0;
 
   constructor(clock: ShardClock, limitMs: number) {
@@ -22,28 +28,29 @@ export class LoadQueue {
   }
 
   /** False when the load is refused. Otherwise leave() must follow. */
-  enter(): boolean | Promise<boolean> {
+  enter(isForAlarm: boolean): boolean | Promise<boolean> {
     if (this.#running < LOADS_MAX) {
       this.#running++;
       return true;
     }
     const sinceMs = this.#clock.now();
-    const [oldest] = this.#waiting;
+    const waiting = isForAlarm ? this.#alarms : this.#calls;
+    const [oldest] = this.#calls;
     if (oldest && sinceMs - oldest.sinceMs > OVERLOAD_SHARE * this.#limitMs) return false;
     return new Promise((resolve) => {
       const end = (hasTurn: boolean): void => {
-        this.#waiting.delete(waiter);
+        waiting.delete(waiter);
         cancel();
         resolve(hasTurn);
       };
       const waiter = { sinceMs, end };
       const cancel = this.#clock.after(this.#limitMs, () => end(false));
-      this.#waiting.add(waiter);
+      waiting.add(waiter);
     });
   }
 
   leave(): void {
-    const [next] = this.#waiting;
+    const [next] = this.#calls.size > 0 ? this.#calls : this.#alarms;
     if (next) next.end(true);
     else this.#running--;
   }

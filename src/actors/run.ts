@@ -1,6 +1,7 @@
 import type { ShardClock } from '../index.ts';
 import { HearsayError } from '../util/errors.ts';
 import type { Session } from './states.ts';
+import type { StoredAlarm } from './store.ts';
 import type { Frame, Refusal } from './wire.ts';
 
 /** A failed confirmation rejects after this pause, so that a method which retries cannot block the event loop, ms. */
@@ -17,6 +18,8 @@ export class Run {
   /** It has given up its turn. */
   isOver = false;
   deletes = false;
+  /** The actor's alarm, as the method has left it so far. */
+  alarm: StoredAlarm | undefined;
   readonly #clock: ShardClock;
   /** The call without an answer, and the method while its promise is pending, even after its timeout. */
   #holds = 1;

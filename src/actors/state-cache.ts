@@ -1,9 +1,9 @@
 import type { ShardClock } from '../index.ts';
-import type { StoredState } from './store.ts';
+import type { StoredActor } from './store.ts';
 
 /** The state of an actor in memory. `state` is undefined for a key that the store does not have. */
 export interface Entry {
-  state: StoredState | undefined;
+  state: StoredActor | undefined;
   usedMs: number;
 }
 
@@ -29,7 +29,7 @@ export class StateCache {
     return entry;
   }
 
-  set(key: string, state: StoredState | undefined): void {
+  set(key: string, state: StoredActor | undefined): void {
     const known = this.get(key);
     if (known) known.state = state;
     else this.entries.set(key, { state, usedMs: this.#idleMs > 0 ? this.#clock.now() : 0 });

@@ -1,10 +1,11 @@
-import type { StoredState } from './store.ts';
+import type { StoredActor } from './store.ts';
 
 /** The states of one shard as one call sees them. Its methods throw or reject with a Refusal. */
 export interface Session {
-  read(key: string): StoredState | undefined | Promise<StoredState | undefined>;
+  /** Calls are loaded before alarms. */
+  read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined>;
   /** undefined deletes the key. */
-  write(key: string, state: StoredState | undefined): void;
+  write(key: string, state: StoredActor | undefined): void;
   /** Resolves when all that was read and written so far is known to be current and durable. */
   confirm(): Promise<void> | undefined;
 }

@@ -5,13 +5,23 @@ import { hashOf } from '../util/rendezvous.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { LoadQueue } from './load-queue.ts';
-import { type ActorStore, type StateChanges, type StoredState, unchanged } from './store.ts';
+import {
+  type ActorStore,
+  type AlarmStore,
+  type NextAlarm,
+  type StateChanges,
+  type StoredActor,
+  unchanged,
+} from './store.ts';
 import { StoreHealth } from './store-health.ts';
 
 /** The operations of one host on its store, each within `timeoutMs`. A failure gives a warning and starts a probe. */
 export class StoreClient {
   readonly health: StoreHealth;
   readonly #store: ActorStore;
+  /** The same store, if this host runs alarms. */
+  readonly #alarmStore: AlarmStore | undefined;
+  readonly #clock: ShardClock;
   readonly #definition: Definition;
   readonly #port: StorePort;
   readonly #deadline: Deadline;
@@ -23,6 +33,8 @@ export class StoreClient {
   /** `process` differs between hosts. */
   constructor(store: ActorStore, definition: Definition, port: StorePort, clock: ShardClock, process: string) {
     this.#store = store;
+    this.#alarmStore = definition.alarmProblem ? undefined : (store as AlarmStore);
+    this.#clock = clock;
     this.#definition = definition;
     this.#port = port;
     this.#loads = new LoadQueue(clock, definition.timeoutMs);
@@ -47,14 +59,17 @@ export class StoreClient {
     return token;
   }
 
-  async load(key: string): Promise<StoredState | undefined> {
+  async load(key: string, isForAlarm: boolean): Promise<StoredActor | undefined> {
     const { name, timeoutMs } = this.#definition;
-    if (!(await this.#loads.enter())) {
-      this.#port.warn('overload', 'calls are refused, because the store loads actors too slowly');
+    if (!(await this.#loads.enter(isForAlarm))) {
+      if (!isForAlarm) this.#port.warn('overload', 'calls are refused, because the store loads actors too slowly');
       throw new Error('too many actors wait to be loaded');
     }
     try {
-      return await this.#watched('load', () => this.#store.load(name, key, timeoutMs));
+      return await this.#watched(
+        'load',
+        () => this.#alarmStore?.loadActor(name, key, timeoutMs) ?? this.#store.load(name, key, timeoutMs),
+      );
     } finally {
       this.#loads.leave();
     }
@@ -62,9 +77,17 @@ export class StoreClient {
 
   async commit(shard: number, token: number, changes: StateChanges): Promise<boolean> {
     const { name, timeoutMs } = this.#definition;
-    if (await this.#watched('commit', () => this.#store.commit(name, shard, token, changes, timeoutMs))) return true;
+    const args = [name, shard, token, changes, timeoutMs] as const;
+    if (await this.#watched('commit', () => this.#alarmStore?.commitActors(...args) ?? this.#store.commit(...args)))
+      return true;
     this.#port.warn('token', `another host has acquired shard ${shard}, as happens in a partition`);
     return false;
+  }
+
+  async nextAlarms(shards: readonly number[], until: number, limit: number): Promise<NextAlarm[]> {
+    const { name, timeoutMs } = this.#definition;
+    const store = this.#alarmStore;
+    return store ? this.#watched('nextAlarms', () => store.nextAlarms(name, shards, until, limit, timeoutMs)) : [];
   }
 
   nextTurn(): Promise<void> {
@@ -74,6 +97,8 @@ export class StoreClient {
   async #verify(shard: number): Promise<void> {
     if (!(await this.#identify())) throw new Error('the other hosts have another store');
     await this.acquire(shard);
+    // A host that cannot read its alarms must not take shards, since each of its loads would fail.
+    await this.nextAlarms([shard], 0, 1);
   }
 
   /** Resolves with false when the other hosts have another store. */
@@ -92,17 +117,20 @@ export class StoreClient {
     else if (this.#hasAcquired) await this.#limited('load', () => this.#store.load(name, '', timeoutMs));
   }
 
-  async #watched<T>(what: keyof ActorStore, operation: () => Promise<T>): Promise<T> {
+  async #watched<T>(what: keyof AlarmStore, operation: () => Promise<T>): Promise<T> {
+    const beganMs = this.#clock.now();
     try {
       return await this.#limited(what, operation);
     } catch (error) {
       this.#port.warn('operation', `the store's ${what}() failed: ${errorMessage(error)}`, error);
       void this.health.probe();
       throw error;
+    } finally {
+      this.#port.observe(this.#clock.now() - beganMs);
     }
   }
 
-  #limited<T>(what: keyof ActorStore, operation: () => Promise<T>): Promise<T> {
+  #limited<T>(what: keyof AlarmStore, operation: () => Promise<T>): Promise<T> {
     if (this.#deadline.isSaturated) throw unchanged('too many of its operations have not ended');
     return this.#deadline.within(what, operation());
   }

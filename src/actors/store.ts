@@ -37,6 +37,65 @@ export interface ActorStore {
   identify?(name: string, proposal: number, timeoutMs?: number): Promise<number>;
 }
 
+/** An actor's alarm, as a store keeps it. Times are whole ms since 1970. */
+export interface StoredAlarm {
+  /** The time that it was set to. */
+  readonly at: number;
+  /** How often its handler has failed. */
+  readonly failures: number;
+  /** When it runs next. That is later than `at` after a failure, and when `at` was in the past. */
+  readonly dueAt: number;
+}
+
+/** The state of one actor with its alarm. */
+export interface StoredActor extends StoredState {
+  /** Absent when none is set. */
+  readonly alarm?: StoredAlarm | undefined;
+}
+
+/** An alarm in the result of nextAlarms(). */
+export interface NextAlarm extends Pick<StoredAlarm, 'dueAt'> {
+  /** The key of its actor. */
+  readonly key: string;
+  /** The shard that it was committed for. */
+  readonly shard: number;
+}
+
+/**
+ * A store that keeps alarms too. Hosts with an `alarm` handler call these operations in place of load() and commit(),
+ * which must leave alarms as they are.
+ */
+export interface AlarmStore extends ActorStore {
+  /** As load(), with the alarm. */
+  loadActor(name: string, key: string, timeoutMs?: number): Promise<StoredActor | undefined>;
+  /** As commit(). In the same transaction it writes the alarm of each changed key, or deletes it if there is none. */
+  commitActors(
+    name: string,
+    shard: number,
+    token: number,
+    changes: ReadonlyMap<string, StoredActor | undefined>,
+    timeoutMs?: number,
+  ): Promise<boolean>;
+  /** The alarms with a `dueAt` up to `until`: for each of these shards, the `limit` earliest. */
+  nextAlarms(
+    name: string,
+    shards: readonly number[],
+    until: number,
+    limit: number,
+    timeoutMs?: number,
+  ): Promise<NextAlarm[]>;
+}
+
+export function keepsAlarms(store: ActorStore): store is AlarmStore {
+  const { loadActor, commitActors, nextAlarms } = store as AlarmStore;
+  return [loadActor, commitActors, nextAlarms].every((operation) => typeof operation === 'function');
+}
+
+/** The `limit` earliest of these alarms. */
+export function earliest(alarms: NextAlarm[], limit: number): NextAlarm[] {
+  return alarms.sort((a, b) => a.dueAt - b.dueAt).slice(0, limit);
+}
+
 /** The error of an operation that has certainly written nothing. */
 export function unchanged(message: string, cause?: unknown): Error {
   return Object.assign(new Error(message, { cause }), { isUnchanged: true });

@@ -2,7 +2,7 @@ import type { ShardClock } from '../index.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { StateCache } from './state-cache.ts';
 import type { Session, States } from './states.ts';
-import { isUnchanged, type StateChanges, type StoredState } from './store.ts';
+import { isUnchanged, type StateChanges, type StoredActor } from './store.ts';
 import type { StoreClient } from './store-client.ts';
 import { MOVED, Refusal } from './wire.ts';
 
@@ -13,6 +13,8 @@ import { MOVED, Refusal } from './wire.ts';
 const TRUSTED_MS = 1000;
 /** A token that was taken is acquired at most this often, so that one side of a partition makes progress, ms. */
 const CONTENDED_MS = 1000;
+/** A commit takes no further key once its states have this length, so that it ends well within `timeoutMs`. */
+export const COMMIT_CHARACTERS = 4 * 1024 * 1024;
 
 export interface StoredShard {
   readonly store: StoreClient;
@@ -72,7 +74,8 @@ export class StoredStates implements States {
 
 /** The calls that one commit covers. */
 class Batch {
-  readonly changes = new Map<string, StoredState | undefined>();
+  readonly changes = new Map<string, StoredActor | undefined>();
+  characters = 0;
   resolve!: () => void;
   reject!: (refusal: Refusal) => void;
   readonly done = new Promise<void>((resolve, reject) => {
@@ -99,7 +102,8 @@ class FencedSession implements Session {
   readonly #shard: StoredShard;
   readonly #cache: StateCache;
   #token: number;
-  #next: Batch | undefined;
+  /** The batches that were not sent yet, the oldest first. */
+  readonly #waiting: Batch[] = [];
   #isCommitting = false;
 
   constructor(shard: StoredShard, token: number) {
@@ -114,31 +118,41 @@ class FencedSession implements Session {
     return !this.failure && this.#shard.clock.now() - this.confirmedMs < TRUSTED_MS;
   }
 
-  read(key: string): StoredState | undefined | Promise<StoredState | undefined> {
+  read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined> {
     const entry = this.#cache.get(key);
-    return entry ? entry.state : this.#load(key);
+    return entry ? entry.state : this.#load(key, isForAlarm);
   }
 
-  write(key: string, state: StoredState | undefined): void {
+  write(key: string, state: StoredActor | undefined): void {
     if (this.failure) throw changedNothing(this.failure);
     this.#cache.set(key, state);
-    this.#next ??= new Batch();
-    this.#next.changes.set(key, state);
+    const last = this.#waiting.at(-1);
+    const batch = last && last.characters < COMMIT_CHARACTERS ? last : this.#addBatch();
+    batch.characters += (state?.json.length ?? 0) - (batch.changes.get(key)?.json.length ?? 0);
+    batch.changes.set(key, state);
   }
 
   confirm(): Promise<void> {
     if (this.failure) return Promise.reject(changedNothing(this.failure));
-    this.#next ??= new Batch();
+    const { done } = this.#waiting.at(-1) ?? this.#addBatch();
     if (!this.#isCommitting) void this.#commitAll();
-    return this.#next.done;
+    return done;
   }
 
   close(): void {
     this.#cache.close();
   }
 
-  async #load(key: string): Promise<StoredState | undefined> {
-    const state = await this.#shard.store.load(key).catch((error) => Promise.reject(notRun(storeFailed(error))));
+  #addBatch(): Batch {
+    const batch = new Batch();
+    this.#waiting.push(batch);
+    return batch;
+  }
+
+  async #load(key: string, isForAlarm: boolean): Promise<StoredActor | undefined> {
+    const state = await this.#shard.store
+      .load(key, isForAlarm)
+      .catch((error) => Promise.reject(notRun(storeFailed(error))));
     if (this.failure) throw notRun(this.failure.why);
     this.#cache.set(key, state);
     return state;
@@ -148,8 +162,7 @@ class FencedSession implements Session {
     this.#isCommitting = true;
     // Calls that have arrived together join the first batch.
     await this.#shard.store.nextTurn();
-    for (let batch = this.#next; batch; batch = this.#next) {
-      this.#next = undefined;
+    for (let batch = this.#waiting.shift(); batch; batch = this.#waiting.shift()) {
       const failure = await this.#commit(batch.changes);
       if (failure) this.#fail(batch, failure);
       else {
@@ -187,8 +200,7 @@ class FencedSession implements Session {
     const unknown = `the method ran, and may or may not be committed: ${failure.why}`;
     this.failure = failure;
     batch.reject(failure.isUnknown ? new Refusal('ERR_OUTCOME_UNKNOWN', unknown) : changedNothing(failure));
-    this.#next?.reject(changedNothing(failure));
-    this.#next = undefined;
+    for (const { reject } of this.#waiting.splice(0)) reject(changedNothing(failure));
     this.close();
   }
 }

@@ -1,11 +1,11 @@
 import type { ShardsOptions } from '../index.ts';
-import type { ActorStore } from './store.ts';
+import type { ActorStore, AlarmStore } from './store.ts';
 
 /** `this` in a method. */
 export interface ActorContext {
   /** The key of the actor that the method runs on. */
   readonly key: string;
-  /** Deletes the actor when the method returns. Its next call starts with `init`. */
+  /** Deletes the actor and its alarm when the method returns. Its next call starts with `init`. */
   delete(): void;
   /**
    * Resolves when the state that the method was given is known to be current and stored. Await it before an effect
@@ -14,6 +14,29 @@ export interface ActorContext {
   confirmed(): Promise<void>;
   /** Aborts when the method has timed out, its state was not confirmed, or its shard has closed. */
   readonly signal: AbortSignal;
+}
+
+/**
+ * `this` in a method and in the `alarm` handler. An actor has at most one alarm, which commits with its state. The
+ * three alarm functions throw ERR_CONFIG_INVALID without an `alarm` handler, or with a store that keeps no alarms.
+ */
+export interface AlarmContext extends ActorContext {
+  /** The host's clock, ms since 1970. It is `Date.now()`, and follows virtual time in the simulator. */
+  now(): number;
+  /** Sets or replaces the alarm, in ms since 1970. A past time is due at once. Throws ERR_ARGUMENT_INVALID. */
+  setAlarm(at: number): void;
+  /** The time of the alarm, rounded up. undefined without one, and in the handler until that sets another. */
+  getAlarm(): number | undefined;
+  /** Removes the alarm, if there is one. */
+  deleteAlarm(): void;
+}
+
+/** The second argument of the `alarm` handler. */
+export interface AlarmRun {
+  /** The time that the alarm was set to, ms since 1970. */
+  readonly at: number;
+  /** 1, and one more after each failure of the handler. A run that a crash has cut short is not counted. */
+  readonly attempt: number;
 }
 
 /** The methods of actors. Each gets the state, which it may change, and then the arguments of the call. */
@@ -30,37 +53,55 @@ export type ActorStub<Methods> = {
  * `never` for a state that is certainly not JSON, and otherwise `unknown`. It marks the result of actors() and not
  * `init`, where it would reject every generic state too.
  */
-export type IfJson<State> = true extends HasNonJson<State> ? never : unknown;
+export type IfJson<State> = [NonJsonPaths<State>] extends [never] ? unknown : never;
+
+/** As IfJson. The intersection is `never` too, and the compiler names its conflicting property in the error. */
+export type JsonCheck<State> = [NonJsonPaths<State>] extends [never]
+  ? unknown
+  : Record<`${NonJsonPaths<State>} is not JSON`, true> & Record<`${NonJsonPaths<State>} is not JSON`, false>;
 
 /** It looks four levels deep, because a state may be recursive. The first test finds `any` and `never`. */
-type HasNonJson<T, Depth extends unknown[] = []> = [T] extends [{ readonly isAnyOrNever: true }]
-  ? false
+type NonJsonPaths<T, Path extends string = 'state', Depth extends unknown[] = []> = [T] extends [
+  { readonly isAnyOrNever: true },
+]
+  ? never
   : [T] extends [ReadonlySet<unknown> | ReadonlyMap<unknown, unknown> | Date | RegExp | ArrayBufferView | bigint]
-    ? true
+    ? Path
     : Depth['length'] extends 4
-      ? false
+      ? never
       : T extends readonly (infer Item)[]
-        ? HasNonJson<Item, [...Depth, 0]>
+        ? NonJsonPaths<Item, `${Path}[]`, [...Depth, 0]>
         : T extends object
-          ? { [Key in keyof T]: HasNonJson<T[Key], [...Depth, 0]> }[keyof T]
-          : false;
+          ? {
+              [Key in keyof T]-?: NonJsonPaths<
+                T[Key],
+                `${Path}.${string extends Key ? '*' : number extends Key ? '*' : Key & (string | number)}`,
+                [...Depth, 0]
+              >;
+            }[keyof T]
+          : never;
 
 /** The definition of actors, which makes a member one of their hosts. All hosts need the same `count`. */
 export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'count' | 'quorum' | 'minUptimeMs'> {
   /** The state of a new actor: a JSON object or array. It is stored once a method has changed it. */
   readonly init: (key: string) => State;
   /** What can be called. Only own properties count. A method that throws changes nothing. */
-  readonly methods: Methods & ActorMethods<State> & ThisType<ActorContext>;
+  readonly methods: Methods & ActorMethods<State> & ThisType<AlarmContext>;
+  /**
+   * Runs like a method when the actor's alarm is due, and clears the alarm unless it sets another. One that throws
+   * changes nothing, and runs again after 1 s; that pause doubles up to 5 minutes.
+   */
+  readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
-  readonly store?: ActorStore | undefined;
+  readonly store?: ActorStore | AlarmStore | undefined;
   /** The version of the state's format, from 1. State of a higher version is refused. Default 1. */
   readonly version?: number | undefined;
   /** Converts state of a lower version. The result is stored once a method has changed it. */
   // biome-ignore lint/suspicious/noExplicitAny: the program knows the types of its old formats
   readonly migrate?: ((state: any, version: number) => NoInfer<State>) | undefined;
   /**
-   * An actor without a call for this long leaves memory, ms; 0 = never. Without a store that deletes it.
-   * Default 300,000 with a store, and otherwise 0.
+   * An actor without a call for this long leaves memory, ms; 0 = never. Without a store that deletes it,
+   * unless it has an alarm. Default 300,000 with a store, and otherwise 0.
    */
   readonly idleMs?: number | undefined;
   /** The limit for one method, and for one operation of the store, ms. Default 4000. */

@@ -23,6 +23,9 @@ export interface Request {
   readonly chain: readonly Frame[];
 }
 
+/** The call of an alarm's handler. It is known by its identity, so no other member can make it. */
+export const ALARM: Request = { method: 'alarm', args: [], timeoutMs: 0, chain: [] };
+
 /** An outcome that hearsay reports, unlike an exception of the program, which travels as that of `answer`. */
 export class Refusal {
   readonly code: ErrorCode;

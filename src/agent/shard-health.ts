@@ -62,17 +62,19 @@ export class ShardHealth {
   }
 
   *#changes(before: ShardsStatus | undefined, now: ShardsStatus): Generator<ShardEvent> {
-    for (const [name, count] of this.#held.get(now.name) ?? []) {
-      const hasFailed = this.#cluster.member(name)?.status === 'dead' && !now.hosts.some((host) => host.name === name);
-      if (hasFailed && count > 0)
-        yield { kind: 'unavailable', name, text: `${now.name}, it failed with ${shardCount(count)}` };
-    }
+    const failed = [...(this.#held.get(now.name) ?? [])].filter(
+      ([name, count]) =>
+        count > 0 && this.#cluster.member(name)?.status === 'dead' && !now.hosts.some((host) => host.name === name),
+    );
+    for (const [name, count] of failed)
+      yield { kind: 'unavailable', name, text: `${now.name}, it failed with ${shardCount(count)}` };
     for (const { host, count, at } of now.losses ?? []) {
       if (!before?.losses?.some((known) => known.host === host && known.at === at))
         yield { kind: 'lost', name: host, text: `${now.name}, ${shardCount(count)} since its start` };
     }
     const [wasDown, isDown] = [before !== undefined && ownerless(before) > 0, ownerless(now) > 0];
     if (isDown && !wasDown) yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
-    if (wasDown && !isDown) yield { kind: 'available', name: '', text: now.name };
+    // A takeover may begin and end between two surveys.
+    if ((wasDown || failed.length > 0) && !isDown) yield { kind: 'available', name: '', text: now.name };
   }
 }

@@ -26,6 +26,10 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
   const errors = shards.flatMap(({ name, failedByCode }) =>
     Object.entries(failedByCode).map(([code, value]) => ({ labels: { name, code }, value })),
   );
+  const withAlarms = shards.filter(({ alarms }) => alarms);
+  const alarmRuns = withAlarms.flatMap(({ name, alarms }) =>
+    (['succeeded', 'failed'] as const).map((result) => ({ labels: { name, result }, value: alarms?.[result] ?? 0 })),
+  );
   return [
     gauge('hearsay_links', 'Persistent streams between this node and other members.', [
       'direction',
@@ -93,6 +97,28 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
       'Durations of the calls that this node made.',
       'name',
       shards.map(({ name, latency }) => [name, latency]),
+    ),
+    latencies(
+      'hearsay_shard_store_seconds',
+      "Durations of the operations of this host's store.",
+      'name',
+      shards.flatMap(({ name, storeLatency }) => (storeLatency ? [[name, storeLatency] as const] : [])),
+    ),
+    {
+      name: 'hearsay_alarm_runs_total',
+      type: 'counter',
+      help: 'Runs of alarm handlers on this host, by their result.',
+      samples: alarmRuns,
+    },
+    gauge(
+      'hearsay_alarm_overdue_seconds',
+      'How long ago the oldest alarm of this host that has not run was due.',
+      byName(({ alarms }) => (alarms?.overdueMs ?? 0) / 1000, withAlarms),
+    ),
+    gauge(
+      'hearsay_alarm_problem',
+      'Whether an alarm of this host waits for its retry or is 10 s overdue: 1 or 0.',
+      byName(({ alarms }) => Number(alarms?.problem !== undefined), withAlarms),
     ),
     counter(
       'hearsay_shard_answers_total',

@@ -365,7 +365,7 @@ export class Copies {
   }
 
   #run({ value }: Tenure, from: string, { key, data: given, headers }: ParsedCall): unknown {
-    // It is a string only for a host with ACTOR_HOOKS.
+    // It is bytes unless the host has ACTOR_HOOKS.
     const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;

@@ -24,6 +24,8 @@ export class Group {
     const open = copies.filter(({ phase }) => phase === 'open').length;
     const quorum = this.host && { hasQuorum: this.host.hasQuorum };
     const storeError = this.host?.standby.storeError;
+    const storeLatency = this.host?.standby.storeLatency?.snapshot;
+    const alarms = this.host?.hooks?.alarmStats();
     return {
       name,
       count: hosts.view.size,
@@ -34,6 +36,8 @@ export class Group {
       failedByCode: { ...this.caller.failedByCode },
       ...quorum,
       ...(storeError !== undefined && { storeError }),
+      ...(storeLatency && { storeLatency }),
+      ...(alarms && { alarms }),
       ...counters,
     };
   }
@@ -43,7 +47,7 @@ export class Group {
   }
 
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {
-    const call = parseCall(body, this.host?.takesText);
+    const call = parseCall(body, this.host?.hooks !== undefined);
     if (!call) this.context.noteMalformed(from);
     if (call && this.host) this.host.call(from, call, reply);
     else reply(undefined);

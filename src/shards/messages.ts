@@ -28,7 +28,7 @@ export const SHARD_STATE_BYTES_MAX = 16 * 1024 * 1024;
 export const KEY_LENGTH_MAX = 1024;
 /** Maximum number of bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
-export const STORE_ERROR_CHARACTERS = 200;
+export const PROBLEM_CHARACTERS = 200;
 /** Twice the findings of a survey of all shards. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -121,6 +121,7 @@ export interface StatusReply {
   /** It suspects a host, whose calls would fail if it declared that one dead. */
   readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
+  readonly alarmProblem?: string | undefined;
   /** A probe of its store has failed, so it should get no shards yet. */
   readonly isProbing?: boolean;
   /** How long its list of hosts has not changed, ms. */
@@ -220,7 +221,7 @@ export function asVersion1(call: Uint8Array): Uint8Array {
 
 export interface ParsedCall {
   readonly key: string;
-  readonly data: Uint8Array | string;
+  readonly data: Uint8Array | string | object;
   readonly headers: CallHeaders;
   readonly priority: number | undefined;
   readonly acceptsThrown: boolean;
@@ -349,13 +350,13 @@ export function isStatusReply(fields: Fields): fields is Fields & StatusReply {
     isProbing = false,
     isSuspecting = false,
     storeError = '',
+    alarmProblem = '',
   } = fields;
   const isCopy = (copy: unknown): boolean => Array.isArray(copy) && isId(copy[0]) && PHASES.includes(copy[1]);
   return (
     [digest, generation, stableMs].every(isCounter) &&
     [hasQuorum, isServing, isFailing, isProbing, isSuspecting].every(isFlag) &&
-    typeof storeError === 'string' &&
-    storeError.length <= STORE_ERROR_CHARACTERS &&
+    [storeError, alarmProblem].every((text) => typeof text === 'string' && text.length <= PROBLEM_CHARACTERS) &&
     isListOf(hosts, isHost) &&
     isListOf(copies, isCopy)
   );

@@ -1,4 +1,4 @@
-import { ACTOR_HOOKS, type HostHooks } from '../util/actor-hooks.ts';
+import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.ts';
 import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
@@ -12,6 +12,7 @@ import {
   encodeResult,
   type Offer,
   type ParsedCall,
+  PROBLEM_CHARACTERS,
   RESULT,
   type StatusReply,
   type StatusRequest,
@@ -50,7 +51,8 @@ export class ShardHost {
   readonly copies: Copies;
   readonly claims: Claims;
   readonly standby: Standby;
-  readonly takesText: boolean;
+  /** Present for actors. */
+  readonly hooks: HostHooks | undefined;
   readonly quorum: number;
   readonly #context: Context;
   readonly #store: HostHooks['store'];
@@ -65,7 +67,6 @@ export class ShardHost {
   #openings = 0;
   #isPlanned = false;
   #cancelTimer: (() => void) | undefined;
-  readonly #hasStore: boolean;
   #hadQuorum = false;
   #isMismatchReported = false;
   #cancelSpareWarning: (() => void) | undefined;
@@ -76,7 +77,6 @@ export class ShardHost {
   constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
     const { count, quorum, takeoverMs, minUptimeMs, callbacks } = settings;
     const hooks = callbacks[ACTOR_HOOKS];
-    this.#hasStore = hooks?.store !== undefined;
     const mayServe = (): boolean => this.#mayServe;
     const copies = new Copies(context, callbacks, {
       onChange: (id) => {
@@ -94,7 +94,7 @@ export class ShardHost {
     });
     this.#context = context;
     this.quorum = quorum;
-    this.takesText = hooks !== undefined;
+    this.hooks = hooks;
     this.standby = new Standby(context, minUptimeMs);
     this.#store = hooks?.store;
     this.copies = copies;
@@ -114,6 +114,7 @@ export class ShardHost {
     const storage = hooks && { storage: hooks.store ? STORAGE.store : STORAGE.memory };
     context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs, ...storage });
     this.#store?.attach(this.standby);
+    hooks?.attach(this.#actorPort());
     // The other hosts should know the identity of the store before the first claim.
     if (this.#store) context.after(0, () => this.#store?.check());
   }
@@ -184,6 +185,20 @@ export class ShardHost {
     this.#drain?.end();
   }
 
+  #actorPort(): HostPort {
+    const context = this.#context;
+    const { clock, port } = context;
+    return {
+      wallMs: () => clock.wallMs(),
+      soon: (run) => clock.soon(run),
+      call: (key, data, method, done) =>
+        this.call(port.node, { key, data, headers: { method }, priority: undefined, acceptsThrown: false }, () =>
+          done(),
+        ),
+      warn: (code, message, fields) => context.warn(code, code, message, fields),
+    };
+  }
+
   /** A host of an earlier release names no storage. Only without a store does it hand shards over with a state. */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
@@ -211,6 +226,7 @@ export class ShardHost {
       isFailing: this.copies.isFailing,
       ...(isSuspecting && { isSuspecting }),
       storeError: this.standby.storeError,
+      alarmProblem: isBrief ? undefined : this.hooks?.alarmStats()?.problem?.slice(0, PROBLEM_CHARACTERS),
       ...(isProbing && { isProbing }),
       stableMs: Math.max(0, Math.floor(clock.now() - hosts.changedMs)),
       generation: this.#presence.generation,
@@ -226,7 +242,7 @@ export class ShardHost {
    */
   #isStandIn({ id, creation, isStaying, tenure }: Copy): boolean {
     const { view } = this.#context.hosts;
-    if (this.#hasStore && tenure?.priority !== undefined) return false;
+    if (this.#store && tenure?.priority !== undefined) return false;
     const target = creation && creation.view !== view && !isStaying ? view.target(id) : undefined;
     if (!creation || !target || creation.view.host(target.name)) return false;
     return target.since < creation.at && this.#handoffs.isGood(target.name);

@@ -1,6 +1,7 @@
 import type { StorePort } from '../util/actor-hooks.ts';
+import { LatencyRecorder } from '../util/latency.ts';
 import type { Context } from './context.ts';
-import { STORE_ERROR_CHARACTERS } from './messages.ts';
+import { PROBLEM_CHARACTERS } from './messages.ts';
 import { STORAGE } from './storage.ts';
 
 /**
@@ -9,6 +10,8 @@ import { STORAGE } from './storage.ts';
  */
 export class Standby implements StorePort {
   storeError: string | undefined;
+  /** undefined until the store has been used. */
+  storeLatency: LatencyRecorder | undefined;
   /** Its `minUptimeMs` until that is over, then 0. */
   warmUpMs: number;
   readonly #context: Context;
@@ -27,7 +30,7 @@ export class Standby implements StorePort {
   setError(message: string | undefined): void {
     if (message !== undefined)
       this.warn('lost', `this host cannot use its store, and leaves its shards to hosts that can: ${message}`);
-    this.storeError = message?.slice(0, STORE_ERROR_CHARACTERS);
+    this.storeError = message?.slice(0, PROBLEM_CHARACTERS);
     this.#announce();
   }
 
@@ -36,6 +39,11 @@ export class Standby implements StorePort {
     const storage = STORAGE.store + identity;
     if (storage !== context.record.storage && !context.isStopped) context.announce({ storage });
     return context.hosts.view.matches(context.record);
+  }
+
+  observe(ms: number): void {
+    this.storeLatency ??= new LatencyRecorder();
+    this.storeLatency.add(ms);
   }
 
   warn(kind: string, message: string, error?: unknown): void {

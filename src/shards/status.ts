@@ -55,6 +55,7 @@ function hostStatus(
     ...(view.warming.includes(host) && { standby: 'warming' }),
     ...(failing.has(name) && { standby: 'failing' }),
     ...(reply.storeError !== undefined && { standby: 'failing', storeError: reply.storeError }),
+    ...(reply.alarmProblem !== undefined && { alarmProblem: reply.alarmProblem }),
     open: copies.filter(({ phase }) => phase === 'open').map(({ id }) => id),
     moving: copies.filter(({ phase, target }) => phase !== 'open' || (target !== name && !failing.has(target))),
   };

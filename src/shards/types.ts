@@ -1,3 +1,4 @@
+import type { AlarmStats } from '../util/alarm-stats.ts';
 import type { ErrorCode } from '../util/errors.ts';
 import type { Latency } from '../util/latency.ts';
 
@@ -155,6 +156,8 @@ export interface ShardHostStatus {
   readonly standby?: 'warming' | 'failing';
   /** Present while this host of actors cannot use its store: the store's error. */
   readonly storeError?: string;
+  /** Present while an alarm of its actors waits for its retry, or is 10 s overdue. */
+  readonly alarmProblem?: string;
   /** Ids of its open shards. */
   readonly open: readonly number[];
   /** Its shards in any phase but open. */
@@ -233,6 +236,10 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly failedByCode: Readonly<Partial<Record<ErrorCode, number>>>;
   /** Present while this host of actors cannot use its store: the store's error. */
   readonly storeError?: string;
+  /** For a host of actors with a store: durations of the store's operations, the failed ones included. */
+  readonly storeLatency?: Latency;
+  /** For a host of actors with an `alarm` handler. */
+  readonly alarms?: AlarmStats;
   /** Absent for a member that only calls. */
   readonly hasQuorum?: boolean;
 }

@@ -1,5 +1,7 @@
 // What actors need from shards beyond the public API. The symbols are registered, because actors are a separate
 // bundle.
+import type { AlarmStats } from './alarm-stats.ts';
+import type { WarningCode } from './errors.ts';
 
 /**
  * Key of an internal option of a host and of a call. With it, data and answers are strings, which avoids a copy
@@ -19,6 +21,10 @@ export interface CallHooks {
 
 /** The option of a host. `Shard` is the result of `gain`. */
 export interface HostHooks<Shard = unknown> {
+  /** Called once, while the host is created. */
+  attach(port: HostPort): void;
+  /** undefined without alarms. */
+  alarmStats(): AlarmStats | undefined;
   /** Absent without a store. */
   readonly store?: {
     /** Called once, while the host is created. */
@@ -36,6 +42,16 @@ export interface HostHooks<Shard = unknown> {
   countActors(state: Uint8Array): number;
 }
 
+/** What actors get from the host of their shards. */
+export interface HostPort {
+  wallMs(): number;
+  /** Calls `run` in the next turn of the event loop. */
+  soon(run: () => void): void;
+  /** Passes `data` to this host's `answer` as a call would, or turns it away. Then it calls `done`. */
+  call(key: string, data: object, method: string, done: () => void): void;
+  warn(code: WarningCode, message: string, fields?: object): void;
+}
+
 /** How the store of a host reports to its shards. */
 export interface StorePort {
   /** Never resolves once the cluster has stopped. */
@@ -43,6 +59,8 @@ export interface StorePort {
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;
   warn(kind: string, message: string, error?: unknown): void;
+  /** Notes the duration of an operation. */
+  observe(ms: number): void;
   /** Returns false when the other hosts use another store. */
   setIdentity(identity: number): boolean;
   /** Why the host cannot use its store; undefined when it can. */

@@ -78,6 +78,46 @@ export function storeContract(open) {
     for (const [key, value] of entries) expect(await store.load('keys', key)).toEqual(value);
   });
 
+  test('an alarm is written and deleted with its state, and only with the current token', async () => {
+    const store = open();
+    const actor = (json, at) => ({ ...state(json), alarm: { at, failures: 2, dueAt: Number.MAX_SAFE_INTEGER } });
+    const load = () => Promise.all(['a', 'b', 'c'].map((key) => store.loadActor('alarm', key)));
+    const first = changes(...['a', 'b', 'c'].map((key) => [key, actor('[1]', Number.MIN_SAFE_INTEGER)]));
+    const old = await store.acquire('alarm', 0, 1);
+    expect(await store.commitActors('alarm', 0, old, first)).toBe(true);
+    const token = await store.acquire('alarm', 0, 1);
+    const next = changes(['a', undefined], ['b', state('[2]')], ['c', actor('[3]', 0)]);
+    expect([await store.commitActors('alarm', 0, old, next), await load()]).toEqual([false, [...first.values()]]);
+    expect([await store.commitActors('alarm', 0, token, next), await load()]).toEqual([true, [...next.values()]]);
+    // As a host without alarms does.
+    await store.commit('alarm', 0, token, changes(['c', state('[4]')]));
+    expect([await store.load('alarm', 'c'), (await load())[2]]).toEqual([state('[4]'), actor('[4]', 0)]);
+    expect(await store.nextAlarms('alarm', [0], Number.MAX_SAFE_INTEGER, 9)).toEqual([
+      { key: 'c', shard: 0, dueAt: Number.MAX_SAFE_INTEGER },
+    ]);
+  });
+
+  test('nextAlarms() has the earliest of each given shard that are due in time', async () => {
+    const store = open();
+    for (const shard of [0, 1, 2]) {
+      const actors = [40, 10, 30, 20].map((ms) => [
+        `\0🙂\ud800"${shard + ms}`,
+        { ...state('[]'), alarm: { at: 0, failures: 0, dueAt: shard + ms } },
+      ]);
+      await store.commitActors('next', shard, await store.acquire('next', shard, 3), changes(...actors));
+    }
+    const next = async (...query) => (await store.nextAlarms(...query)).sort((a, b) => a.dueAt - b.dueAt);
+    const alarms = (...times) => times.map((dueAt) => ({ key: `\0🙂\ud800"${dueAt}`, shard: dueAt % 10, dueAt }));
+    expect(
+      await Promise.all([
+        next('next', [0, 2], 99, 2),
+        next('next', [1], 31, 9),
+        next('next', [0], 9, 9),
+        next('none', [0], 99, 9),
+      ]),
+    ).toEqual([alarms(10, 12, 20, 22), alarms(11, 21, 31), [], []]);
+  });
+
   test('a commit that races with acquire() is seen by the new owner, or refused', async () => {
     const store = open();
     for (let round = 0; round < 100; round++) {

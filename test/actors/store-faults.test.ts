@@ -2,6 +2,7 @@
 // Hosts with default options whose store fails, or whose tokens another host has taken.
 import { describe, expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
+import { COMMIT_CHARACTERS } from '../../src/actors/stored-states.ts';
 import { shardHealthMetrics } from '../../src/agent/metrics/shards.ts';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
 import { shardsText } from '../../src/cli/operator/shards.ts';
@@ -192,4 +193,18 @@ test('two copies that are offered to each other after a pause become one at once
   await sim.runAsync(500);
   const { isSettled, hosts } = await caller.shards.status();
   expect([isSettled, hosts.length, sim.nowMs < 6500]).toEqual([true, 2, true]);
+});
+
+test('large states that change at once in one shard go in commits of a bounded size, and all succeed', async () => {
+  const [database, sizes, stateLength] = [memoryStore(), [], 900_000];
+  // 10 MB a second, so that all states together would take longer than `timeoutMs`.
+  const commit = async (...args) => {
+    sizes.push([...args[3].values()].reduce((sum, { json }) => sum + json.length, 0));
+    await new Promise((resolve) => caller.shards.clock.after(sizes.at(-1) / 10_000, resolve));
+    return database.commit(...args);
+  };
+  const init = () => ({ n: 0, text: 'x'.repeat(stateLength) });
+  const { caller } = await startActors(1, { ...COUNTERS, count: 1, init, store: { ...database, commit } });
+  expect(await addAll(caller, keysTo(60))).toEqual([1]);
+  expect(Math.max(...sizes)).toBeLessThan(COMMIT_CHARACTERS + stateLength);
 });

@@ -2,6 +2,7 @@
 // `make sim-swarm SEEDS=2000 ARGS=--actors` runs the long sweep.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { actors, CallRefused } from '../../src/actors/index.ts';
+import { checkAlarms } from '../../src/sim/chaos/actors/check-alarms.ts';
 import { checkActorLedger } from '../../src/sim/chaos/actors/check-ledger.ts';
 import { OPENING_CENTS } from '../../src/sim/chaos/actors/ledger.ts';
 import { ActorProgram } from '../../src/sim/chaos/actors/program.ts';
@@ -13,8 +14,9 @@ import { runActorTrial } from '../../src/sim/trial/actor-trial.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
+// Guarantees actor-8 and actor-9
 test.each([...seedsTo(sweep(2, 16)), 384])(
-  'money is kept, and calls work again after faults (seed %i)',
+  'money and alarms are kept, and calls work again after faults (seed %i)',
   SWEEP,
   async (seed) => {
     expect((await runActorTrial(seed)).problem).toBeUndefined();
@@ -68,4 +70,23 @@ test.each([
   ['a failed payment that was made', 'refused', [BEGAN, ended(1, 'ERR_STORE_FAILED'), audit(1, ['x'])]],
 ])('the checker finds %s', (_, invariant, entries) => {
   expect(() => checkActorLedger([FAULTS, ...entries])).toThrow(`${invariant}:`);
+});
+
+const alarmAudit = (...changes) => ({
+  type: 'alarmAudit',
+  now: 9000,
+  reminders: changes.map((change) => ({ id: 'x', setAt: 2000, at: 3000, failures: 0, runs: [3000], ...change })),
+});
+
+test.each([
+  ['is not stored', 'lost', [{ type: 'alarmSet', id: 'x' }, alarmAudit()]],
+  ['a failed call has set', 'refused', [{ type: 'alarmSet', id: 'x', code: 'ERR_STORE_FAILED' }, alarmAudit({})]],
+  ['changes the state twice', 'twice', [alarmAudit({ runs: [3000, 3001] })]],
+  ['runs although it was deleted', 'cancelled', [alarmAudit({ isCancelled: true })]],
+  ['runs early', 'early', [alarmAudit({ runs: [2999] })]],
+  ['is retried without a pause', 'early', [alarmAudit({ failures: 1 })]],
+  ['is delayed without a fault', 'late', [alarmAudit({ runs: [4001] })]],
+  ['never runs', 'missed', [alarmAudit({ runs: [] })]],
+])('the checker finds an alarm that %s', (_, invariant, entries) => {
+  expect(() => checkAlarms([{ type: 'healed', at: 1000 }, ...entries])).toThrow(`${invariant}:`);
 });

@@ -64,6 +64,7 @@ test("/v1/agent/metrics answers in Consul's shape, and in text to whoever asks f
     { Name: 'hearsay_probe_rtt_seconds' },
     { Name: 'hearsay_fetch_seconds' },
     { Name: 'hearsay_shard_call_seconds' },
+    { Name: 'hearsay_shard_store_seconds' },
   ]);
   expect(await get('/v1/agent/metrics?format=prometheus')).toMatch(/^# HELP /);
   expect(await get('/v1/agent/metrics', { accept: 'application/openmetrics-text,text/plain' })).toMatch(/^# HELP /);

@@ -70,7 +70,9 @@ test('the chat example goes on after a crash, and keeps its room through a rolli
   const old = ['chat-1', 'chat-2', 'chat-3', 'chat-4'].filter((name) => name !== victim);
   for (const name of old) await chat.until(new RegExp(`${name} left`));
   expect(chat.all(/(?<=connected to )\S+/g).at(-1)).toMatch(/^chat-[567]$/);
-  expect(chat.all(/^#\d+ /gm)).toHaveLength(3);
+  await say('/remind tea');
+  expect(Number(await chat.until(/^#(\d+) reminder: tea$/m))).toBe(number + 3);
+  expect(chat.all(/^#\d+ /gm)).toHaveLength(5);
 
   chat.input.end();
   expect(await chat.closed).toEqual([0, null]);

@@ -1,6 +1,7 @@
 // The modules of docs/recipes.md that need no other package, as printed, against the built package.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { memoryStore } from 'hearsay/actors';
 import { Simulation } from 'hearsay/sim';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ROOT, readText, repoPath } from '../helpers/files.ts';
@@ -82,24 +83,27 @@ test('a member knows the feature flags once it has opened them, and sees changes
   sim.until(() => !first.isOn('beta'), 2000);
 });
 
-test('cron runs once per period, and the next owner learns how many runs a crash has cost', async () => {
+test('cron runs once per period through a pause, and learns how many runs a restart of all hosts has cost', async () => {
   const { cron } = await load('cron.ts');
   const { sim, clusters } = simulate();
+  const store = memoryStore();
   const runs: { name: string; period: number; missed: number }[] = [];
-  let crashed: string | undefined;
-  for (const cluster of clusters)
-    cron(cluster, 'report', 1000, (missed: number) => {
-      // The timers of a crashed node live on in the simulator.
-      if (cluster.name === crashed) return new Promise(() => {});
-      return runs.push({ name: cluster.name, period: Math.floor(Date.now() / 1000), missed });
-    });
-  await sim.untilAsync(() => runs.length === 5, 20_000);
-  // Late in a period, so that the takeover lasts beyond the next one.
-  await sim.runAsync(900 - (Date.now() % 1000));
-  crashed = runs.at(-1)?.name;
-  sim.crash(crashed as string);
+  const start = ({ name }) =>
+    cron(sim.cluster(name), store, 'report', 1000, (missed: number) =>
+      runs.push({ name, period: Math.floor(sim.node(name).wallMs(sim.nowMs) / 1000), missed }),
+    );
+  await Promise.all(clusters.map(start));
+  await sim.untilAsync(() => runs.length === 2, 20_000);
+  // After the commit of that run, which would otherwise be repeated.
+  await sim.runAsync(100);
+  sim.pause(runs[1].name, 4000);
   await sim.untilAsync(() => runs.length === 8, 20_000);
-  expect(runs[5]?.missed).toBeGreaterThan(0);
+  await sim.runAsync(100);
+  for (const { name } of clusters) sim.crash(name);
+  await sim.runAsync(5000);
+  await start(sim.restart('n0'));
+  await sim.untilAsync(() => runs.length === 10, 20_000);
+  expect(runs[8]?.missed).toBeGreaterThanOrEqual(4);
   for (const [i, run] of runs.slice(1).entries()) expect(run.period - run.missed - 1).toBe(runs[i]?.period);
 });
 

@@ -82,6 +82,28 @@ test('actors whose state is not JSON cannot be used, and a generic or recursive 
     actors(cluster, 'a', { init: () => ({ items: [] }), methods }).get('k');
     actors(cluster, 'a', { init: () => ({ users: new Set() }), methods }).get('k');
     actors(cluster, 'a', { init: () => ({ bids: [] as { at: Date }[] }), methods }).get('k');`;
-  const lines = complaintsOf('typescript', INIT, 'mts', program).match(/(?<=main\.mts\()\d+/g);
-  expect(lines).toEqual(['10', '11']);
+  const complaints = complaintsOf('typescript', INIT, 'mts', program);
+  expect(complaints.match(/(?<=main\.mts\()\d+/g)).toEqual(['10', '11']);
+  for (const path of ['state.users', 'state.bids[].at']) expect(complaints).toContain(`${path} is not JSON`);
+});
+
+// Guarantee release-1
+test('test doubles for the actors and singletons of 0.3.0 compile', () => {
+  const program = `
+    import type { Cluster, ShardGain, SingletonOptions } from 'hearsay';
+    import { type ActorContext, type ActorStore, actors, memoryStore } from 'hearsay/actors';
+    declare const cluster: Cluster;
+    const { signal } = new AbortController();
+    const context: ActorContext = { key: 'k', delete() {}, confirmed: async () => {}, signal };
+    const methods = { key(this: ActorContext, _: object) { return this.key; } };
+    methods.key.call(context, {});
+    const counts: Record<keyof ActorStore, number> = { acquire: 0, load: 0, commit: 0, identify: 0 };
+    let store = memoryStore({ around: (operation, run) => (counts[operation]++, run()) });
+    store = { acquire: async () => 1, load: async () => undefined, commit: async () => true };
+    actors(cluster, 'a', { init: () => ({}), methods, store });
+    const gain: ShardGain = { id: 0, state: undefined, signal, abandon() {} };
+    const job: SingletonOptions = { gain: ({ id }: ShardGain) => id };
+    job.gain?.(gain);
+    cluster.singleton('job', job);`;
+  expect(complaintsOf('typescript', INIT, 'mts', program)).toBe('');
 });

@@ -1,9 +1,9 @@
-// Hosts of the first release with actors beside this checkout's, on one database.
+// Hosts of earlier releases beside this checkout's, on one database.
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import * as current from 'hearsay/actors';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { startPostgres } from '../../scripts/postgres.ts';
 import { importRelease } from './harness.ts';
 
@@ -12,14 +12,16 @@ const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n 
 const KEYS = Array.from({ length: 100 }, (_, i) => `é🙂${i}`);
 const OPTIONS = { bind: '127.0.0.1:0', profile: 'lan', logger: { debug() {}, info() {}, warn() {}, error() {} } };
 
+const actorsOf = async (variable) => ({
+  ...(await importRelease(variable)),
+  ...(await import(pathToFileURL(`${process.env[variable]}/dist/esm/actors.js`).href)),
+});
+
 test.each(['with', 'without'])(
   'a rolling upgrade and its rollback %s a store fail no call, and an odd host is refused',
   { timeout: 300_000 },
   async (kind) => {
-    const released = {
-      ...(await importRelease('INTEROP_FIRST_ACTORS')),
-      ...(await import(pathToFileURL(`${process.env['INTEROP_FIRST_ACTORS']}/dist/esm/actors.js`).href)),
-    };
+    const released = await actorsOf('INTEROP_FIRST_ACTORS');
     const server = await startPostgres();
     const pool = new Pool({ connectionString: server.url }).on('error', () => {});
     const client = await released.Cluster.start({ name: 'client', ...OPTIONS });
@@ -62,5 +64,44 @@ test.each(['with', 'without'])(
     };
     await Promise.all([roll(), load()]);
     await increment();
+  },
+);
+
+test.each(['with', 'without'])(
+  'alarms %s a store run once after hosts of earlier releases have had their shards',
+  { timeout: 300_000 },
+  async (kind) => {
+    const server = await startPostgres();
+    const pool = new Pool({ connectionString: server.url }).on('error', () => {});
+    const clusters = [];
+    onTestFinished(async () => {
+      await Promise.all(clusters.map((cluster) => cluster.stop()));
+      await server.remove();
+    });
+    /** Replaces the only host. */
+    const deploy = async (release, options) => {
+      const last = clusters.at(-1);
+      const seeds = last ? [last.self.address] : [];
+      clusters.push(await release.Cluster.start({ name: `h${clusters.length}`, seeds, ...OPTIONS }));
+      const store = kind === 'with' ? release.postgresStore(pool) : undefined;
+      const set = release.actors(clusters.at(-1), 'timers', { ...COUNTERS, count: 8, store, ...options });
+      await set.shards.ready();
+      await last?.leave({ rejectOnLoss: true });
+      return (method) => Promise.all(KEYS.map((key) => set.get(key, { timeoutMs: 60_000 })[method]()));
+    };
+    const methods = {
+      read: ({ n }) => n,
+      set() {
+        this.setAlarm(this.now());
+      },
+    };
+    const next = { Cluster, ...current };
+    // Its handler fails, so the alarms stay due until the last host runs them.
+    const first = await deploy(next, { methods, alarm: () => Promise.reject(new Error('not yet')) });
+    await first('set');
+    for (const variable of ['INTEROP_FIRST_ACTORS', 'INTEROP_RELEASED'])
+      await (await deploy(await actorsOf(variable)))('add');
+    const last = await deploy(next, { methods, alarm: (state) => (state.n += 10) });
+    await vi.waitFor(async () => expect(new Set(await last('read'))).toEqual(new Set([12])), { timeout: 120_000 });
   },
 );

@@ -40,7 +40,8 @@ beforeAll(async () => {
   server = await startPostgres();
   admin = poolOf();
   await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
-  for (const name of ['serial', 'texts', 'granted']) await admin.query(`CREATE DATABASE ${name}`);
+  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier'])
+    await admin.query(`CREATE DATABASE ${name}`);
   await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
   await admin.query('CREATE ROLE app LOGIN');
   await poolOf('granted').query(/```sql\n([^`]*)```/.exec(readText('docs/actors.md'))[1]);
@@ -116,6 +117,64 @@ describe('one statement for many shards', { timeout: 120_000 }, () => {
     await blocker.query('ROLLBACK');
     expect(await Promise.all(commits)).toEqual(range(64).map((shard) => shard !== 10));
   });
+});
+
+test('a commit reads no other rows of a set that the statistics do not know', { timeout: 120_000 }, async () => {
+  const pool = poolOf('analysed');
+  const plans = [];
+  let isExplained = false;
+  const query = async (text, values) => {
+    if (isExplained) plans.push(...(await pool.query(`EXPLAIN (ANALYZE, FORMAT JSON) ${text}`, values)).rows);
+    return pool.query(text, values);
+  };
+  const store = patient(postgresStore({ query }));
+  const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 0, dueAt: 1 } };
+  const fill = async (name) =>
+    store.commitActors(name, 0, await store.acquire(name, 0, 1), new Map(range(10_000).map((i) => [`k${i}`, actor])));
+  await fill('first');
+  await pool.query('ANALYZE');
+  await fill('second');
+  isExplained = true;
+  for (const commit of ['commit', 'commitActors']) {
+    await store[commit]('second', 0, 1, change('k1'));
+    await store[commit]('second', 0, 1, new Map([...change('k1'), [`k${commit.length}`, undefined]]));
+  }
+  await Promise.all([store.loadActor('second', 'k2'), store.nextAlarms('second', [0], 1, 3)]);
+  const rows = [...JSON.stringify(plans).matchAll(/"(?:Actual Rows|Rows Removed by [\w ]+)":(\d+)/g)];
+  expect([plans.length, Math.max(...rows.map(([, count]) => Number(count)))]).toEqual([6, 3]);
+});
+
+test('acquire() waits in one try for the commit of an owner that keeps committing', { timeout: 120_000 }, async () => {
+  const old = patient(postgresStore(poolOf()));
+  await old.commit('busy', 0, await old.acquire('busy', 0, 1), change('k'));
+  await admin.query(`
+    CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.4); RETURN NEW; END';
+    CREATE TRIGGER slow BEFORE UPDATE ON hearsay_actor_states_v1
+    FOR EACH ROW WHEN (NEW.name = 'busy') EXECUTE FUNCTION slow()`);
+  const committing = (async () => {
+    while (await old.commit('busy', 0, 1, change('k')));
+  })();
+  const isCommitting = async () =>
+    (await admin.query(`SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'`)).rowCount;
+  await vi.waitUntil(isCommitting, { timeout: LONG_MS });
+  const query = vi.fn((...args) => admin.query(...args));
+  expect(await patient(postgresStore({ query })).acquire('busy', 0, 1)).toBe(2);
+  await committing;
+  expect(query.mock.calls.filter(([text]) => text.includes('advanced'))).toHaveLength(1);
+});
+
+test('with the tables of 0.3.0 and no right to create one, only a host with alarms fails, and says why', {
+  timeout: 120_000,
+}, async () => {
+  await patient(postgresStore(poolOf('earlier'))).acquire('owner', 0, 1);
+  await poolOf('earlier').query(
+    'GRANT ALL ON ALL TABLES IN SCHEMA public TO app; REVOKE CREATE ON SCHEMA public FROM public',
+  );
+  const store = postgresStore(poolOf('earlier', { user: 'app' }));
+  await expect(store.nextAlarms('plain', [0], 0, 1, LONG_MS)).rejects.toThrow(
+    'cannot create the table hearsay_actor_alarms_v1: permission denied',
+  );
+  expect(await (await counters('plain', store))(0)).toBe(1);
 });
 
 test('a locked table leaves no growing number of blocked server processes', { timeout: 120_000 }, async () => {

@@ -52,6 +52,19 @@ test.each([
   expect([health.all.flatMap(problemsOf), events]).toEqual([[problem], expected]);
 });
 
+test('an agent says that shards have an owner again, also when no survey has seen them without one', async () => {
+  const world = await World.start(2);
+  const node = world.sim.addNode('agent', { seeds: ['c'] });
+  const health = new ShardHealth(world.sim.cluster('agent'), node.link?.clock as never);
+  const events: string[] = [];
+  health.onEvent = ({ kind, name }) => events.push(`${kind} ${name}`);
+  health.watch();
+  await world.sim.runAsync(11_000);
+  world.sim.crash('h0', { closeSockets: true });
+  await world.sim.runAsync(20_000);
+  expect(events).toEqual(['unavailable h0', 'available ']);
+});
+
 test('an operator drains the shards of a member, but not those of the last host', async () => {
   const world = await World.start(2);
   const { admin } = world.sim.cluster('c');

@@ -18,6 +18,12 @@ const EPISODES: readonly (readonly ActorFault[])[] = [
   [{ kind: 'databaseCut', hosts: ['c'], atMs: 1500, ms: 10_000 }],
   [{ kind: 'powerLoss', hosts: [], atMs: 500, ms: 1000 }],
   [{ kind: 'lock', hosts: [], atMs: 500, ms: 4500 }],
+  [
+    { kind: 'pause', hosts: ['a'], atMs: 500, ms: 2500 },
+    { kind: 'cut', hosts: ['b'], atMs: 1500, ms: 2500 },
+    { kind: 'kill', hosts: ['c'], atMs: 500 },
+  ],
+  [{ kind: 'restartAll', hosts: ['a', 'b'], atMs: 500, ms: 500 }],
 ];
 
 function databaseOf(testbed: NamespaceTestbed, server: PostgresServer): Database {
@@ -50,7 +56,7 @@ function databaseOf(testbed: NamespaceTestbed, server: PostgresServer): Database
 export const ACTORS: readonly Scenario[] = [
   {
     name: 'actors',
-    claim: 'durable actors keep their money and heal in 5 s after a cut to PostgreSQL, its power loss and a locked row',
+    claim: 'durable actors keep their money and alarms, and heal in 5 s after faults of PostgreSQL and of their hosts',
     isExclusive: true,
     async play(run, testbed) {
       execFileSync(process.execPath, ['scripts/interop.mjs', '--prepare', 'postgres'], { cwd: ROOT });

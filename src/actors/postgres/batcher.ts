@@ -35,7 +35,8 @@ export interface Statement<Item> {
   readonly text: string;
   /** It may run again when its outcome is unknown. */
   readonly isIdempotent: boolean;
-  values(name: string, items: readonly Item[]): unknown[];
+  /** `patienceMs`: how long it could wait for a lock and still leave its operations time for another try. */
+  values(name: string, items: readonly Item[], patienceMs: number): unknown[];
   characters?(item: Item): number;
 }
 
@@ -185,7 +186,9 @@ export class Batcher {
       if (this.#hasHung) await until(endMs, connection.query(CHECK_TABLES));
       this.#hasHung = false;
       const items = operations.map(({ item }) => item);
-      const { rows } = await until(endMs, connection.query(statement.text, statement.values(name, items)));
+      const leftMs = Math.min(...operations.map(({ due }) => due.sendMs)) - performance.now();
+      const values = statement.values(name, items, batch.tries === 0 ? leftMs / 2 : 0);
+      const { rows } = await until(endMs, connection.query(statement.text, values));
       const byNumber = new Map((rows as Row[]).map((row) => [Number(row['i'] ?? 0), row]));
       for (const [i, { resolve }] of operations.entries()) resolve(byNumber.get(i + 1) ?? byNumber.get(0));
       return true;

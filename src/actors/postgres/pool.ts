@@ -32,6 +32,9 @@ export const CHECK_TABLES = `DO $$ BEGIN
   IF to_regclass('hearsay_actor_states_v1') IS NOT NULL THEN
     LOCK hearsay_actor_sets_v1, hearsay_actor_tokens_v1, hearsay_actor_states_v1 IN ROW EXCLUSIVE MODE;
   END IF;
+  IF has_table_privilege(to_regclass('hearsay_actor_alarms_v1'), 'UPDATE') THEN
+    LOCK hearsay_actor_alarms_v1 IN ROW EXCLUSIVE MODE;
+  END IF;
   END $$`;
 
 /** The store leaves half of the pool to the program. */

@@ -1,9 +1,12 @@
 // The SQL of postgresStore(). No statement is named or spans a transaction, so all pass through a pooler.
 import { Buffer } from 'node:buffer';
+import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
-/** A statement fails when it has waited 20 ms for a row, so that a locked row holds neither a batch nor a connection. */
-const IMPATIENT = `(SELECT set_config('lock_timeout', '20', true)) IS NOT NULL`;
+/** A statement fails when it has waited this long for a row, so that a locked row holds no batch and no connection, ms. */
+const LOCK_MS = 20;
+const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
+const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
 
 export interface Fence {
   readonly shard: number;
@@ -17,7 +20,10 @@ export interface Change {
   readonly keyJson: string;
   readonly version: number | null;
   readonly state: string | null;
+  readonly alarm: StoredAlarm | undefined;
 }
+
+type Commit = Fence & { readonly changes: readonly Change[] };
 
 /** The bytes of which `key_hash` is the SHA-256, in a form that any encoding of the database has. */
 const hashed = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64');
@@ -25,7 +31,9 @@ const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard
 
 /** A role without the right to create tables can use existing ones, so this runs before CREATE_TABLES. */
 export const INSPECT: Statement<undefined> = {
-  text: `SELECT to_regclass('hearsay_actor_states_v1')::text AS states, current_setting('server_encoding') AS encoding`,
+  text: `
+    SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,
+      current_setting('server_encoding') AS encoding`,
   isIdempotent: true,
   values: () => [],
 };
@@ -44,6 +52,22 @@ export const CREATE_TABLES: Statement<undefined> = {
     CREATE TABLE IF NOT EXISTS hearsay_actor_states_v1 (
       name text, key_hash bytea, key text NOT NULL, version integer NOT NULL, state text NOT NULL,
       PRIMARY KEY (name, key_hash));
+    END $$`,
+  isIdempotent: true,
+  values: () => [],
+};
+
+/**
+ * Only hosts with alarms need it. `name` is first in neither index, so that the planner cannot take one for the other
+ * when its statistics do not know a name yet.
+ */
+export const CREATE_ALARMS: Statement<undefined> = {
+  text: `DO $$ BEGIN
+    PERFORM pg_advisory_xact_lock(hashtext('hearsay_actors'));
+    CREATE TABLE IF NOT EXISTS hearsay_actor_alarms_v1 (
+      name text, key_hash bytea, key text NOT NULL, shard integer NOT NULL,
+      at bigint NOT NULL, failures integer NOT NULL, due_at bigint NOT NULL,
+      PRIMARY KEY (key_hash, name), UNIQUE (shard, name, due_at, key_hash));
     END $$`,
   isIdempotent: true,
   values: () => [],
@@ -78,53 +102,91 @@ export const READ_TOKEN: Statement<number> = {
   values: (name, shards) => [name, shards],
 };
 
-/** Sets a token only if it is the next, so that a statement which arrives late cannot take it from a later owner. */
+/**
+ * Sets a token only if it is the next, so that a statement which arrives late cannot take it from a later owner. Its
+ * first try stays in the lock's queue, because an old owner that keeps committing leaves no gap for a short one.
+ */
 export const ADVANCE_TOKEN: Statement<Fence> = {
   text: `
     WITH given AS (SELECT * FROM unnest($2::integer[], $3::bigint[]) WITH ORDINALITY AS given (shard, token, i)),
     advanced AS (
       INSERT INTO hearsay_actor_tokens_v1 AS tokens
-      SELECT $1::text, shard, token FROM given WHERE ${IMPATIENT} ORDER BY shard
+      SELECT $1::text, shard, token FROM given WHERE ${waitingAtMost('$4')} ORDER BY shard
       ON CONFLICT (name, shard) DO UPDATE SET token = excluded.token WHERE tokens.token = excluded.token - 1
       RETURNING shard, token)
     SELECT i FROM given JOIN advanced USING (shard, token)`,
   isIdempotent: true,
-  values: (name, fences) => [name, ...columnsOf(fences)],
+  values: (name, fences, patienceMs) => [name, ...columnsOf(fences), `${Math.ceil(Math.max(LOCK_MS, patienceMs))}`],
 };
 
 /** LIMIT keeps the planner from scanning the table, whatever its statistics say. */
+const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATERAL (
+      SELECT ${columns} FROM hearsay_actor_${table}_v1
+      WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS ${table}`;
+
+const loadText = (columns = '', alarms = ''): string => `
+    SELECT i, states.*${columns} FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
+    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms}`;
+
 export const LOAD: Statement<string> = {
-  text: `
-    SELECT i, version, state FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i),
-    LATERAL (
-      SELECT version, state FROM hearsay_actor_states_v1
-      WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS found`,
+  text: loadText(),
   isIdempotent: true,
   values: (name, keys) => [name, keys.map(hashed)],
 };
 
+export const LOAD_ACTOR: Statement<string> = {
+  ...LOAD,
+  text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
+};
+
+/** One row of JSON for each query, because the batcher gives an operation one row. */
+export const NEXT_ALARMS: Statement<{
+  readonly shards: readonly number[];
+  readonly until: number;
+  readonly limit: number;
+}> = {
+  text: `
+    SELECT i, json_agg(json_build_array(key, shard, due_at))::text AS alarms
+    FROM unnest($2::integer[], $3::integer[]) AS given (i, shard), LATERAL (
+      SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
+      WHERE alarms.shard = given.shard AND name = $1 AND due_at <= ($4::bigint[])[i]
+      ORDER BY due_at LIMIT ($5::integer[])[i]) AS found
+    GROUP BY i`,
+  isIdempotent: true,
+  values: (name, queries) => [
+    name,
+    queries.flatMap(({ shards }, i) => shards.map(() => i + 1)),
+    queries.flatMap(({ shards }) => shards),
+    queries.map(({ until }) => until),
+    queries.map(({ limit }) => limit),
+  ],
+};
+
 /**
  * Each shard passes or fails its own fence. FOR SHARE waits for a running ADVANCE_TOKEN and then tests the token
- * again, and makes a later one wait.
+ * again, and makes a later one wait. A deletion joins on the whole primary key: with `name = $1` and statistics that
+ * do not know this name, the planner would read all its rows.
  */
-export const COMMIT: Statement<Fence & { readonly changes: readonly Change[] }> = {
-  text: `
+const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => `
     WITH fence AS (
-      SELECT i FROM hearsay_actor_tokens_v1 AS tokens
+      SELECT i, shard FROM hearsay_actor_tokens_v1 AS tokens
       JOIN unnest($2::integer[], $3::bigint[]) WITH ORDINALITY AS given (shard, token, i) USING (shard, token)
       WHERE name = $1 AND ${IMPATIENT} ORDER BY shard FOR SHARE OF tokens),
     changes AS (
-      SELECT sha256(decode(hashed, 'base64')) AS key_hash, key, version, state
-      FROM unnest($4::bigint[], $5::text[], $6::text[], $7::integer[], $8::text[])
-        AS given (i, hashed, key, version, state)
+      SELECT $1 AS name, sha256(decode(hashed, 'base64')) AS key_hash, *
+      FROM unnest($4::bigint[], $5::text[], $6::text[], $7::integer[], $8::text[]${alarms.arrays})
+        AS given (i, hashed, key, version, state${alarms.columns})
       JOIN fence USING (i)),
     deleted AS (
-      DELETE FROM hearsay_actor_states_v1
-      WHERE name = $1 AND key_hash = ANY (ARRAY(SELECT key_hash FROM changes WHERE state IS NULL))),
+      DELETE FROM hearsay_actor_states_v1 AS states USING changes
+      WHERE changes.state IS NULL AND (states.name, states.key_hash) = (changes.name, changes.key_hash)),
     written AS (
-      INSERT INTO hearsay_actor_states_v1 SELECT $1, * FROM changes WHERE state IS NOT NULL
-      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state)
-    SELECT i FROM fence`,
+      INSERT INTO hearsay_actor_states_v1 SELECT name, key_hash, key, version, state FROM changes WHERE state IS NOT NULL
+      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state)${alarms.steps}
+    SELECT i FROM fence`;
+
+export const COMMIT: Statement<Commit> = {
+  text: commitText(),
   isIdempotent: false,
   values(name, commits) {
     const all = commits.flatMap(({ changes }) => changes);
@@ -139,4 +201,28 @@ export const COMMIT: Statement<Fence & { readonly changes: readonly Change[] }> 
     ];
   },
   characters: ({ changes }) => changes.reduce((sum, { state }) => sum + (state?.length ?? 0), 0),
+};
+
+export const COMMIT_ACTORS: Statement<Commit> = {
+  ...COMMIT,
+  text: commitText({
+    arrays: ', $9::bigint[], $10::integer[], $11::bigint[]',
+    columns: ', at, failures, due_at',
+    steps: `,
+    alarms_deleted AS (
+      DELETE FROM hearsay_actor_alarms_v1 AS alarms USING changes
+      WHERE changes.at IS NULL AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash)),
+    alarms_written AS (
+      INSERT INTO hearsay_actor_alarms_v1 AS alarms
+      SELECT name, key_hash, key, shard, at, failures, due_at FROM changes WHERE at IS NOT NULL
+      ON CONFLICT (key_hash, name) DO UPDATE SET at = excluded.at, failures = excluded.failures, due_at = excluded.due_at
+      WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
+  }),
+  values(name, commits, patienceMs) {
+    const all = commits.flatMap(({ changes }) => changes);
+    const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
+      all.map(({ alarm }) => alarm?.[field] ?? null),
+    );
+    return [...COMMIT.values(name, commits, patienceMs), ...columns];
+  },
 };

@@ -1,35 +1,65 @@
 import { invalidArgument } from '../../util/error-helpers.ts';
 import { errorMessage } from '../../util/error-message.ts';
-import { type ActorStore, TIMEOUT_MS, unchanged } from '../store.ts';
+import { type ActorStore, type AlarmStore, TIMEOUT_MS, unchanged } from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
 import type { PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
 
 /**
  * Keeps actors in PostgreSQL 11 or newer, through the program's `pg` pool, of which it uses at most half. It creates
- * its three tables in the current schema. The pool must reach the primary.
+ * its tables in the current schema. The pool must reach the primary. The result is an AlarmStore.
  */
 export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
   const batcher = Batcher.of(pool);
   /** Known once the tables exist. */
   let isUtf8: boolean | undefined;
+  let hasAlarms = false;
   const counts = new Map<string, number>();
-  const prepare = async (due: Due): Promise<void> => {
+  const prepare = async (due: Due, needsAlarms: boolean): Promise<void> => {
     const found = await batcher.run(sql.INSPECT, '', undefined, due);
     if (!found?.['states']) await batcher.run(sql.CREATE_TABLES, '', undefined, due);
+    if (needsAlarms && !found?.['alarms'])
+      await batcher.run(sql.CREATE_ALARMS, '', undefined, due).catch((cause) => {
+        throw new Error(`cannot create the table hearsay_actor_alarms_v1: ${errorMessage(cause)}`, { cause });
+      });
     isUtf8 = found?.['encoding'] === 'UTF8';
+    hasAlarms ||= needsAlarms;
   };
-  const begin = async (timeoutMs = TIMEOUT_MS): Promise<Due> => {
+  const begin = async (timeoutMs = TIMEOUT_MS, needsAlarms = false): Promise<Due> => {
     const due = dueIn(timeoutMs);
-    if (isUtf8 === undefined)
-      await prepare(due).catch((error) => Promise.reject(unchanged(errorMessage(error), error)));
+    if (isUtf8 === undefined || (needsAlarms && !hasAlarms))
+      await prepare(due, needsAlarms).catch((error) => Promise.reject(unchanged(errorMessage(error), error)));
     return due;
   };
   const tokenOf = async (name: string, shard: number, due: Due): Promise<number> =>
     Number((await batcher.run(sql.READ_TOKEN, name, shard, due))?.['token'] ?? 0);
   const textOf = (json: string): string => (isUtf8 ? json : escaped(json));
-  return {
+  const loader =
+    (statement: typeof sql.LOAD): AlarmStore['loadActor'] =>
+    async (name, key, timeoutMs) => {
+      const row = await batcher.run(statement, name, key, await begin(timeoutMs, statement === sql.LOAD_ACTOR));
+      if (!row) return undefined;
+      const { version, state, at = null, failures, due_at: dueAt } = row;
+      const stored = { version: Number(version), json: isUtf8 ? String(state) : unescaped(String(state)) };
+      if (at === null) return stored;
+      return { ...stored, alarm: { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) } };
+    };
+  const committer =
+    (statement: typeof sql.COMMIT): AlarmStore['commitActors'] =>
+    async (name, shard, token, actors, timeoutMs) => {
+      const due = await begin(timeoutMs, statement === sql.COMMIT_ACTORS);
+      if (actors.size === 0) return token > 0 && (await tokenOf(name, shard, due)) === token;
+      const changes = Array.from(actors, ([key, actor]) => ({
+        key,
+        keyJson: textOf(JSON.stringify(key)),
+        version: actor?.version ?? null,
+        state: actor ? textOf(actor.json) : null,
+        alarm: actor?.alarm,
+      }));
+      return (await batcher.run(statement, name, { shard, token, changes }, due)) !== undefined;
+    };
+  const store: AlarmStore = {
     async identify(name, proposal, timeoutMs) {
       return Number((await batcher.run(sql.IDENTIFY, name, proposal, await begin(timeoutMs)))?.['token']);
     },
@@ -46,23 +76,17 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         if (await batcher.run(sql.ADVANCE_TOKEN, name, { shard, token }, due)) return token;
       }
     },
-    async load(name, key, timeoutMs) {
-      const row = await batcher.run(sql.LOAD, name, key, await begin(timeoutMs));
-      const json = String(row?.['state']);
-      return row && { version: Number(row['version']), json: isUtf8 ? json : unescaped(json) };
-    },
-    async commit(name, shard, token, states, timeoutMs) {
-      const due = await begin(timeoutMs);
-      if (states.size === 0) return token > 0 && (await tokenOf(name, shard, due)) === token;
-      const changes = Array.from(states, ([key, state]) => ({
-        key,
-        keyJson: textOf(JSON.stringify(key)),
-        version: state?.version ?? null,
-        state: state ? textOf(state.json) : null,
-      }));
-      return (await batcher.run(sql.COMMIT, name, { shard, token, changes }, due)) !== undefined;
+    load: loader(sql.LOAD),
+    commit: committer(sql.COMMIT),
+    loadActor: loader(sql.LOAD_ACTOR),
+    commitActors: committer(sql.COMMIT_ACTORS),
+    async nextAlarms(name, shards, until, limit, timeoutMs) {
+      const row = await batcher.run(sql.NEXT_ALARMS, name, { shards, until, limit }, await begin(timeoutMs, true));
+      const found: [string, number, number][] = row ? JSON.parse(String(row['alarms'])) : [];
+      return found.map(([keyJson, shard, dueAt]) => ({ key: JSON.parse(keyJson), shard, dueAt }));
     },
   };
+  return store;
 }
 
 /** The same JSON in ASCII, for a database whose encoding lacks characters. */

@@ -16,6 +16,7 @@ export interface ShardHostSummary {
   readonly state: keyof typeof HOST_STATES;
   readonly standby?: keyof typeof HOST_STATES;
   readonly storeError?: string;
+  readonly alarmProblem?: string;
   readonly open: readonly number[];
   readonly moving: readonly { readonly id: number; readonly phase: string; readonly target: string }[];
 }
@@ -92,6 +93,7 @@ export function problemsOf(summary: ShardsSummary): string[] {
   return [
     ...(length > 0 ? [`${name} has a failing store on ${length} ${length === 1 ? 'host' : 'hosts'}`] : []),
     ...(unavailable > 0 ? [`${name} has ${lack}`] : []),
+    ...(alarmProblemsOf(summary).length > 0 ? [`${name} has failing or overdue alarms`] : []),
     ...(losses ? [`${name} has lost state`] : []),
   ];
 }
@@ -102,11 +104,15 @@ export function storeErrorsOf({ hosts }: Pick<ShardsSummary, 'hosts'>): string[]
   );
 }
 
-/** The details of failing stores and of lost state. */
+function alarmProblemsOf({ hosts }: ShardsSummary): string[] {
+  return hosts.flatMap(({ name, alarmProblem }) => (alarmProblem === undefined ? [] : `on ${name}, ${alarmProblem}`));
+}
+
+/** The details of failing stores and alarms, and of lost state. */
 export function faultsOf(summary: ShardsSummary): string[] {
   const { losses = [] } = summary;
   const lost = losses.map(({ host, count }) => `${host} has discarded the state of ${shardCount(count)}`);
-  return [...storeErrorsOf(summary), ...lost];
+  return [...storeErrorsOf(summary), ...alarmProblemsOf(summary), ...lost];
 }
 
 /** `12 to web-2, 1 opening`. */

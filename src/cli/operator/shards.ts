@@ -13,7 +13,7 @@ type ShardsFlags = ClientFlags & { readonly key?: string };
 export function shardsCommand(): Command {
   return clientCommand(
     'shards',
-    'Lists shards and singletons. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, when a host cannot use its store, or when state was discarded in the last ten minutes.',
+    'Lists shards and singletons. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, when a host cannot use its store, when an alarm fails or is overdue, or when state was discarded in the last ten minutes.',
     'hearsay shards\nhearsay shards carts\nhearsay shards carts --key user-17',
   )
     .argument('[name]', 'only these shards, or this singleton')

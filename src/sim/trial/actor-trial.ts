@@ -15,6 +15,7 @@ const EPISODES = 2;
 /** Simulated streams never retransmit, so a shorter cut would lose the calls that TCP delivers after it, ms. */
 const CUT_MIN_MS = 1000;
 const DISTURBANCES = ['cut', 'pause', 'block', 'databaseCut', 'powerLoss', 'lock'] as const;
+const STALLED_STARTS = ['pausedStart', 'blockedStart'] as const;
 
 interface Plan {
   readonly setup: ActorSetup;
@@ -50,24 +51,32 @@ function drawPlan(seed: number, random: Prng): Plan {
     if (kind !== 'restart') running = kind === 'join' ? [...running, host] : running.filter((name) => name !== host);
     return { kind, hosts: [host], atMs: 500 + random.below(3000) };
   };
+  const start = (): ActorFault => {
+    const kind = pick(['restartAll', ...(running.length < HOSTS_MAX ? STALLED_STARTS : [])] as const);
+    const struck = kind === 'restartAll' ? running : [`h${started++}`];
+    running = [...new Set([...running, ...struck])];
+    return { kind, hosts: struck, atMs: 500 + random.below(1000), ms: 200 + random.below(6000) };
+  };
   const drawEpisode = (): ActorFault[] => {
-    const roll = random.below(8);
+    const roll = random.below(10);
     if (roll === 0) return [change()];
+    if (roll > 7) return [start()];
     const first = disturbance(pick(DISTURBANCES));
     if (roll > 2) return [first];
     return [first, roll === 1 ? change() : disturbance(pick(DISTURBANCES.filter((kind) => kind !== first.kind)))];
   };
   const setup = { options, payMs: pick([100, 400, 1500]) + random.below(50) };
-  return { setup, latencyMs: pick([1, 20]), hosts, episodes: Array.from({ length: EPISODES }, drawEpisode) };
+  return { setup, latencyMs: pick([0, 20]), hosts, episodes: Array.from({ length: EPISODES }, drawEpisode) };
 }
 
 /**
- * Durable actors that move money under faults. Seeds 1, 5, 9 and so on have default options.
+ * Durable actors that move money and set alarms under faults. Seeds 1, 5, 9 and so on have default options.
  *
  * Wallets pay shops while hosts and their database fail. The sum of money must not change, keys that a fault did not
  * touch must keep working, and no call that begins after a fault may fail more than 5 s after it. For a killed host
  * these 5 s count from the kill. If it was paused before, they count from when all see its death, and at the latest
- * from the end of its pause allowance.
+ * from the end of its pause allowance. By then each host must be ready, too. No alarm may be lost, run early, change
+ * the state twice, or be delayed by one that fails.
  */
 export async function runActorTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const random = new Prng(seed ^ 0x61_63_74_6f);

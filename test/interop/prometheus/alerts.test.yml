@@ -90,7 +90,16 @@ tests:
       - { series: 'hearsay_shard_call_errors_total{job="web",name="carts",code="ERR_STORE_FAILED"}', values: '0+30x7' }
       - { series: 'hearsay_shard_calls_total{job="web",name="lots"}', values: '0+100x7' }
       - { series: 'hearsay_shard_call_errors_total{job="web",name="lots",code="ERR_CALL_REFUSED"}', values: '0+90x7' }
+      - { series: 'hearsay_alarm_problem{job="web",name="lots"}', values: '1 0 1 1 1 0' }
     alert_rule_test:
+      - { eval_time: 2m, alertname: HearsayAlarmsFailing }
+      - eval_time: 4m
+        alertname: HearsayAlarmsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web, name: lots }
+            exp_annotations:
+              summary: Alarms of lots fail or are overdue.
+              description: '`hearsay shards NAME` shows the key and the error, or the delay.'
       - { eval_time: 1m, alertname: HearsayActorStoreFailing }
       - eval_time: 4m
         alertname: HearsayActorStoreFailing

@@ -1,4 +1,5 @@
-import type { HostEvent } from '../shards/hosts.ts';
+import type { ActorStore, actors, CallRefused } from '../../../actors/index.ts';
+import type { HostEvent, ProgramPort } from '../shards/hosts.ts';
 
 /** Each wallet pays one shop, so a fault touches such a pair or does not. */
 export const PAIRS = 8;
@@ -13,6 +14,18 @@ export interface Account {
   cents: number;
   /** The ids of transfers of one cent: those that a wallet has yet to deliver, or that a shop has received. */
   transfers: string[];
+}
+
+/** An alarm that was set. Times are ms since 1970. */
+export interface Reminder {
+  readonly id: string;
+  readonly setAt: number;
+  readonly at: number;
+  /** Its handler throws this often before it succeeds. */
+  readonly failures: number;
+  /** The runs of the handler that have changed the state. */
+  readonly runs: number[];
+  isCancelled?: true;
 }
 
 /** What the processes of a run and its conductor record, in the order of the events. */
@@ -35,8 +48,12 @@ export type ActorEntry =
   | { readonly type: 'over' }
   /** The shards have settled since, so no call that begins from now on may fail. */
   | { readonly type: 'settled' }
-  /** The faults ended HEALING_MS ago, so no call that has begun since may fail any more. */
-  | { readonly type: 'healed' }
+  /** The faults ended HEALING_MS ago, so no call that has begun since may fail any more. `at` is ms since 1970. */
+  | { readonly type: 'healed'; readonly at: number }
+  /** A call that sets an alarm has ended. `code` is that of its error. */
+  | { readonly type: 'alarmSet'; readonly id: string; readonly code?: string }
+  /** All alarms that were ever set, read at `now` or later. */
+  | { readonly type: 'alarmAudit'; readonly now: number; readonly reminders: readonly Reminder[] }
   /** All accounts, after each transfer was delivered. */
   | { readonly type: 'audit'; readonly wallets: readonly Account[]; readonly shops: readonly Account[] };
 
@@ -46,4 +63,11 @@ export interface ActorSetup {
   readonly options: { readonly count?: number; readonly quorum?: number; readonly idleMs?: number };
   /** Pause between the payments of each host, ms. */
   readonly payMs: number;
+}
+
+/** What the program needs from its process. Real processes pass the exports of the installed package. */
+export interface ActorProgramPort extends ProgramPort<ActorEntry> {
+  readonly store: ActorStore;
+  readonly actors: typeof actors;
+  readonly CallRefused: typeof CallRefused;
 }

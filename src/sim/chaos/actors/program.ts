@@ -1,17 +1,20 @@
-import type { ActorStore, Actors, actors, CallRefused } from '../../../actors/index.ts';
+import type { Actors } from '../../../actors/index.ts';
 import type { Cluster } from '../../../cluster/cluster.ts';
+import type { Shards } from '../../../cluster/features/shards.ts';
+import { errorMessage } from '../../../util/error-message.ts';
 import type { HearsayError } from '../../../util/errors.ts';
 import { Prng } from '../../../util/prng.ts';
 import { hashOf } from '../../../util/rendezvous.ts';
-import type { ProgramPort } from '../shards/hosts.ts';
-import { type Account, type ActorEntry, type ActorSetup, OPENING_CENTS, PAIRS, shopKey, walletKey } from './ledger.ts';
-
-/** What the program needs from its process. Real processes pass the exports of the installed package. */
-export interface ActorProgramPort extends ProgramPort<ActorEntry> {
-  readonly store: ActorStore;
-  readonly actors: typeof actors;
-  readonly CallRefused: typeof CallRefused;
-}
+import {
+  type Account,
+  type ActorProgramPort,
+  type ActorSetup,
+  OPENING_CENTS,
+  PAIRS,
+  shopKey,
+  walletKey,
+} from './ledger.ts';
+import { Reminders } from './reminders.ts';
 
 interface Methods {
   reserve(wallet: Account, id: string): void;
@@ -20,18 +23,21 @@ interface Methods {
   read(account: Account): Account;
 }
 
+/** Each host is ready within this time of the end of the faults, ms. */
+const READY_MS = 5000;
 const ALL_PAIRS = Array.from({ length: PAIRS }, (_, pair) => pair);
 
-/** A host of wallets that pay shops, in the two calls that docs/actors.md describes. */
+/** A host of wallets that pay shops, in the two calls that docs/actors.md describes, and of actors with alarms. */
 export class ActorProgram {
   readonly #cluster: Cluster;
   readonly #port: ActorProgramPort;
   readonly #accounts: Actors<Methods>;
+  readonly #reminders: Reminders;
   readonly #running = new Set<Promise<unknown>>();
   #calls = 0;
   #isLoaded = false;
 
-  constructor(cluster: Cluster, { options, payMs }: ActorSetup, port: ActorProgramPort) {
+  constructor(cluster: Cluster, setup: ActorSetup, port: ActorProgramPort) {
     const methods = {
       reserve(wallet, id) {
         if (wallet.cents === 0) throw new port.CallRefused('the wallet is empty');
@@ -51,8 +57,9 @@ export class ActorProgram {
     const init = (): Account => ({ cents: OPENING_CENTS, transfers: [] });
     this.#cluster = cluster;
     this.#port = port;
-    this.#accounts = port.actors(cluster, 'accounts', { ...options, store: port.store, init, methods });
-    void this.#load(payMs);
+    this.#accounts = port.actors(cluster, 'accounts', { ...setup.options, store: port.store, init, methods });
+    this.#reminders = new Reminders(cluster, setup, port);
+    void this.#load(setup.payMs);
   }
 
   startLoad(): void {
@@ -64,12 +71,25 @@ export class ActorProgram {
     await Promise.all(this.#running);
   }
 
-  /** Delivers all transfers, and records all accounts. */
+  /** Delivers all transfers, and records all accounts and alarms. */
   async audit(): Promise<void> {
     const read = (keyOf: (pair: number) => string) =>
       Promise.all(ALL_PAIRS.map((pair) => this.#accounts.get(keyOf(pair)).read()));
     await Promise.all(ALL_PAIRS.map((pair) => this.#accounts.get(walletKey(pair)).deliver(shopKey(pair))));
     this.#port.record({ type: 'audit', wallets: await read(walletKey), shops: await read(shopKey) });
+    await this.#reminders.audit();
+  }
+
+  setFailingAlarms(): Promise<void> {
+    return this.#reminders.setFailing();
+  }
+
+  /** Resolves when this host is ready, or with what it waits for after READY_MS. */
+  async whyNotReady(): Promise<string | undefined> {
+    const late = new AbortController();
+    void this.#port.sleep(READY_MS).then(() => late.abort());
+    const waits = this.#allShards.map((shards) => shards.ready({ signal: late.signal }));
+    return Promise.all(waits).then(() => undefined, errorMessage);
   }
 
   /** For each pair, the shards of its wallet and its shop, and their owners. */
@@ -91,8 +111,14 @@ export class ActorProgram {
 
   /** The number of hosts that serve; 0 until the shards have settled. */
   async settledHosts(): Promise<number> {
-    const { isSettled, hosts } = await this.#accounts.shards.status();
-    return isSettled ? hosts.filter(({ standby }) => !standby).length : 0;
+    const all = await Promise.all(this.#allShards.map((shards) => shards.status()));
+    return Math.min(
+      ...all.map(({ isSettled, hosts }) => (isSettled ? hosts.filter(({ standby }) => !standby).length : 0)),
+    );
+  }
+
+  get #allShards(): Shards[] {
+    return [this.#accounts.shards, this.#reminders.actors.shards];
   }
 
   async #load(payMs: number): Promise<void> {
@@ -105,19 +131,29 @@ export class ActorProgram {
       // The delivery does not wait for the reservation, so it reads a state that is not committed yet.
       void this.#call(pair, true, (id) => wallet.reserve(id));
       void this.#call(pair, false, () => wallet.deliver(shopKey(pair)));
+      void this.#track(this.#reminders.change(this.#nextId(), prng));
     }
   }
 
   async #call(pair: number, isReservation: boolean, make: (id: string) => Promise<void>): Promise<void> {
     const { record } = this.#port;
-    const { name: host, self } = this.#cluster;
-    const id = `${host}/${self.startedAt}/${++this.#calls}`;
+    const { name: host } = this.#cluster;
+    const id = this.#nextId();
     const ended = { type: 'ended', id, host, pair, isReservation } as const;
     record({ type: 'began', id });
     const call = make(id).then(
       () => record(ended),
       ({ code, message }: HearsayError) => record({ ...ended, code, message }),
     );
+    await this.#track(call);
+  }
+
+  #nextId(): string {
+    const { name, self } = this.#cluster;
+    return `${name}/${self.startedAt}/${++this.#calls}`;
+  }
+
+  async #track(call: Promise<void>): Promise<void> {
     this.#running.add(call);
     await call;
     this.#running.delete(call);

@@ -1,5 +1,6 @@
 import { PAUSE_ALLOWANCES_MS, pauseLevel } from '../../../protocol/detector/timing.ts';
 import { type HostFault, Hosts, type HostTestbed } from '../shards/hosts.ts';
+import { checkAlarms } from './check-alarms.ts';
 import { checkActorLedger } from './check-ledger.ts';
 import { type ActorEntry, walletKey } from './ledger.ts';
 import type { ActorProgram } from './program.ts';
@@ -9,6 +10,8 @@ export const HEALING_MS = 5000;
 /** The load goes on for this long after that, ms. */
 const HEALED_LOAD_MS = 1500;
 const POLL_MS = 100;
+/** A new host stalls after this time, when the others have just heard of it, ms. */
+const START_MS = 2;
 /** The key whose row the fault `lock` holds. */
 export const LOCKED_KEY = walletKey(0);
 
@@ -17,7 +20,15 @@ export interface DatabaseFault extends Omit<HostFault, 'kind'> {
   readonly kind: 'databaseCut' | 'powerLoss' | 'lock';
 }
 
-export type ActorFault = HostFault | DatabaseFault;
+export interface StartFault extends Omit<HostFault, 'kind'> {
+  /**
+   * `pausedStart` and `blockedStart`: a host joins, and stalls for `ms` just after it has opened its actors.
+   * `restartAll`: all hosts are killed, and start again after `ms`.
+   */
+  readonly kind: 'pausedStart' | 'blockedStart' | 'restartAll';
+}
+
+export type ActorFault = HostFault | StartFault | DatabaseFault;
 
 /** The database of all hosts. */
 export interface Database {
@@ -25,7 +36,7 @@ export interface Database {
   begin(fault: DatabaseFault): Promise<() => Promise<void>>;
 }
 
-/** Plays episodes of faults under load, and checks the calls and the money after each. */
+/** Plays episodes of faults under load, and checks the hosts, the calls, the money and the alarms after each. */
 export class ActorRun {
   readonly hosts: Hosts;
   readonly #testbed: HostTestbed<ActorProgram, ActorEntry>;
@@ -43,6 +54,7 @@ export class ActorRun {
     const { hosts } = this;
     for (const name of names) await hosts.start(name);
     await hosts.settle();
+    await this.#testbed.call(hosts.oldest, 'setFailingAlarms');
     for (const faults of episodes) await this.#playEpisode(faults);
   }
 
@@ -52,18 +64,45 @@ export class ActorRun {
     const struck = faults.flatMap((fault) => (isOfDatabase(fault) ? [] : fault.hosts));
     testbed.record({ type: 'faults', pairs: await this.#touchedPairs(faults), hosts: struck });
     await hosts.startLoad();
-    await Promise.all(faults.map((fault) => (isOfDatabase(fault) ? this.#inflict(fault) : this.#strike(fault))));
+    await Promise.all(faults.map((fault) => this.#begin(fault)));
     testbed.record({ type: 'over' });
     await Promise.all([
+      ...[...hosts.names].map((name) => this.#checkReady(name)),
       // The status cannot know of an operation that still hangs on a connection to the database.
       hosts.settle().then(() => faults.some(isOfDatabase) || testbed.record({ type: 'settled' })),
-      testbed.wait(HEALING_MS).then(() => testbed.record({ type: 'healed' })),
+      testbed.wait(HEALING_MS).then(() => testbed.record({ type: 'healed', at: testbed.wallMs })),
     ]);
     await testbed.wait(HEALED_LOAD_MS);
     await Promise.all([...hosts.names].map((name) => testbed.call(name, 'stopLoad')));
     await hosts.settle();
     await testbed.call(hosts.oldest, 'audit');
     checkActorLedger(testbed.ledger());
+    checkAlarms(testbed.ledger());
+  }
+
+  async #checkReady(name: string): Promise<void> {
+    const problem = await this.#testbed.call(name, 'whyNotReady');
+    if (problem) throw new Error(`unready: ${name} is not ready after the faults: ${problem}`);
+  }
+
+  #begin(fault: ActorFault): Promise<void> {
+    if (isOfDatabase(fault)) return this.#inflict(fault);
+    if (!isOfStart(fault)) return this.#strike(fault);
+    return fault.kind === 'restartAll' ? this.#restartAll(fault) : this.#stallStart(fault);
+  }
+
+  async #stallStart(fault: StartFault): Promise<void> {
+    await this.#strike({ ...fault, kind: 'join', ms: 0 });
+    await this.#strike({ ...fault, kind: fault.kind === 'pausedStart' ? 'pause' : 'block', atMs: START_MS });
+  }
+
+  async #restartAll({ atMs = 0, ms = 0 }: StartFault): Promise<void> {
+    const { hosts } = this;
+    const names = [...hosts.names];
+    await hosts.inflict({ kind: 'kill', hosts: names, atMs, ms });
+    this.#pausedMs.clear();
+    for (const name of names) await hosts.start(name);
+    await hosts.startLoad();
   }
 
   async #inflict(fault: DatabaseFault): Promise<void> {
@@ -97,12 +136,13 @@ export class ActorRun {
     }
   }
 
-  /** Overlapping faults move shards to each other's victims, so they touch all pairs. */
+  /** Overlapping faults move shards to each other's victims, so they touch all pairs. So does a start that stalls. */
   async #touchedPairs([fault, ...more]: readonly ActorFault[]): Promise<number[]> {
     const pairs = await this.#testbed.call(this.hosts.oldest, 'placement');
     const lockedShard = pairs[0]?.shards[0] as number;
     const isTouched = ({ shards, owners }: (typeof pairs)[number]): boolean => {
-      if (!fault || more.length > 0 || fault.kind === 'cut' || fault.kind === 'powerLoss') return true;
+      if (!fault || more.length > 0 || fault.kind === 'cut' || fault.kind === 'powerLoss' || isOfStart(fault))
+        return true;
       if (fault.kind === 'lock') return shards.includes(lockedShard);
       const isPlanned = fault.kind === 'join' || fault.kind === 'leave' || fault.kind === 'restart';
       return !isPlanned && owners.some((owner) => fault.hosts.includes(owner));
@@ -113,4 +153,8 @@ export class ActorRun {
 
 function isOfDatabase(fault: ActorFault): fault is DatabaseFault {
   return fault.kind === 'databaseCut' || fault.kind === 'powerLoss' || fault.kind === 'lock';
+}
+
+function isOfStart(fault: ActorFault): fault is StartFault {
+  return fault.kind === 'pausedStart' || fault.kind === 'blockedStart' || fault.kind === 'restartAll';
 }

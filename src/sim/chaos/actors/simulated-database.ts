@@ -1,5 +1,5 @@
 import { memoryStore } from '../../../actors/memory-store.ts';
-import { type ActorStore, TIMEOUT_MS, unchanged } from '../../../actors/store.ts';
+import { type AlarmStore, TIMEOUT_MS, unchanged } from '../../../actors/store.ts';
 import type { Prng } from '../../../util/prng.ts';
 import { type Database, type DatabaseFault, LOCKED_KEY } from './run.ts';
 
@@ -9,7 +9,7 @@ const LOCK_RETRY_MS = 250;
 
 /** A memoryStore() behind a network with latency, and with the faults of a database server. */
 export class SimulatedDatabase implements Database {
-  readonly #store = memoryStore() as Required<ActorStore>;
+  readonly #store = memoryStore() as Required<AlarmStore>;
   readonly #faults = new Set<DatabaseFault>();
   readonly #prng: Prng;
   readonly #latencyMs: number;
@@ -26,7 +26,7 @@ export class SimulatedDatabase implements Database {
   }
 
   /** The store of one process, whose timer is `sleep`. */
-  storeOf(host: string, sleep: (ms: number) => Promise<void>): ActorStore {
+  storeOf(host: string, sleep: (ms: number) => Promise<void>): AlarmStore {
     const store = this.#store;
     const travel = async (): Promise<void> => {
       await sleep(this.#prng.below(this.#latencyMs + 1));
@@ -54,6 +54,9 @@ export class SimulatedDatabase implements Database {
       identify: (...args) => remote(() => store.identify(...args)),
       acquire: (...args) => remote(() => store.acquire(...args)),
       load: (...args) => remote(() => store.load(...args)),
+      loadActor: (...args) => remote(() => store.loadActor(...args)),
+      commitActors: (...args) => remote(() => store.commitActors(...args)),
+      nextAlarms: (...args) => remote(() => store.nextAlarms(...args)),
       async commit(name, shard, token, changes) {
         if (changes.has(LOCKED_KEY)) await untilUnlocked();
         return remote(() => store.commit(name, shard, token, changes));

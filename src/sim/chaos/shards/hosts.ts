@@ -24,6 +24,8 @@ export type ResultOf<Program, Method extends keyof Program> = Program[Method] ex
 /** Processes that run a program, and one ledger for all: simulated, or real in network namespaces. */
 export interface HostTestbed<Program, Entry> {
   readonly nowMs: number;
+  /** The clock of the hosts, ms since 1970. */
+  readonly wallMs: number;
   wait(ms: number): Promise<void>;
   /** Starts a process, which becomes a host once it has joined. */
   start(name: string, seeds: readonly string[]): Promise<void>;

@@ -26,6 +26,10 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     return this.#simulation.nowMs;
   }
 
+  get wallMs(): number {
+    return this.#simulation.up[0]?.wallMs(this.nowMs) ?? 0;
+  }
+
   wait(ms: number): Promise<void> {
     return this.#simulation.runAsync(ms);
   }
@@ -39,7 +43,7 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     node.logger = { ...silentLogger };
     const cluster = simulation.cluster(name);
     // A restarted node has only its first seeds, which may be gone.
-    if (isKnown) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
+    if (isKnown && seeds.length > 0) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
     if (seeds.length > 0) await simulation.untilAsync(() => node.engine.aliveCount > 1, SHARDS_SETTLE_MS);
     const sleep = (ms: number) => new Promise<void>((resolve) => node.link?.clock.after(ms, resolve));
     this.#programs.set(name, this.#create(cluster, { record: (entry) => this.record(entry), sleep }));

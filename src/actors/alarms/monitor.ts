@@ -1,0 +1,64 @@
+import type { AlarmStats } from '../../index.ts';
+import type { HostPort } from '../../util/actor-hooks.ts';
+import { errorMessage } from '../../util/error-message.ts';
+import type { StoredAlarm } from '../store.ts';
+import { describeCall, Refusal } from '../wire.ts';
+
+/** An alarm that is this late is reported, ms. A handler and its commit end sooner, with the default `timeoutMs`. */
+const OVERDUE_MS = 10_000;
+/** A failure is shown until this long after its retry was due, by when that has failed too or succeeded, ms. */
+const RETRY_SHOWN_MS = 5000;
+
+/** What operators see of the alarms of one host. */
+export class AlarmMonitor {
+  readonly #host: HostPort;
+  readonly #shards: ReadonlyMap<number, { readonly oldestDueAt: number }>;
+  #succeeded = 0;
+  #failed = 0;
+  /** The failure whose retry is furthest away. */
+  #failure = { text: '', shownUntil: Number.NEGATIVE_INFINITY };
+
+  constructor(host: HostPort, shards: ReadonlyMap<number, { readonly oldestDueAt: number }>) {
+    this.#host = host;
+    this.#shards = shards;
+  }
+
+  get stats(): AlarmStats {
+    const overdueMs = this.#overdueMs;
+    const failure = this.#host.wallMs() < this.#failure.shownUntil ? this.#failure.text : undefined;
+    const problem = overdueMs >= OVERDUE_MS ? overdueText(overdueMs) : failure;
+    return { succeeded: this.#succeeded, failed: this.#failed, overdueMs, ...(problem && { problem }) };
+  }
+
+  get #overdueMs(): number {
+    const nowMs = this.#host.wallMs();
+    let overdueMs = 0;
+    for (const { oldestDueAt } of this.#shards.values()) overdueMs = Math.max(overdueMs, nowMs - oldestDueAt);
+    return overdueMs;
+  }
+
+  onSuccess(): void {
+    this.#succeeded++;
+  }
+
+  onFailure(key: string, { failures, dueAt }: StoredAlarm, error: unknown): void {
+    const text = `${describeCall('alarm', key)} failed in attempt ${failures}: ${messageOf(error)}`;
+    const shownUntil = dueAt + RETRY_SHOWN_MS;
+    this.#failed++;
+    if (shownUntil > this.#failure.shownUntil) this.#failure = { text, shownUntil };
+    this.#host.warn('HEARSAY_ALARM_FAILED', text, { err: error });
+  }
+
+  check(): void {
+    const overdueMs = this.#overdueMs;
+    if (overdueMs >= OVERDUE_MS) this.#host.warn('HEARSAY_ALARM_OVERDUE', overdueText(overdueMs));
+  }
+}
+
+function overdueText(overdueMs: number): string {
+  return `an alarm is ${Math.floor(overdueMs / 1000)} s overdue`;
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Refusal ? error.message : errorMessage(error);
+}

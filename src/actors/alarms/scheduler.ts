@@ -1,0 +1,104 @@
+import type { ShardClock } from '../../index.ts';
+import type { HostPort } from '../../util/actor-hooks.ts';
+import type { NextAlarm } from '../store.ts';
+import { ALARM } from '../wire.ts';
+import { AlarmMonitor } from './monitor.ts';
+import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
+
+/** Pause between two polls of all shards, ms. They find what comes within the horizon, and what a fault has left. */
+export const ALARM_POLL_MS = 2000;
+/** Maximum number of alarms of one poll. Each shard gets an equal share, so that none can starve another. */
+export const POLL_ALARMS_MAX = 16_384;
+export const SHARD_ALARMS_MIN = 16;
+/** Alarms that start in one turn of the event loop, so that a burst leaves room for calls and for the lease. */
+const STARTS_PER_TURN = 256;
+
+/** For each of these shards, the `limit` earliest alarms that are due by `until`. */
+export type AlarmSource = (shards: number[], until: number, limit: number) => NextAlarm[] | Promise<NextAlarm[]>;
+
+/** Finds and starts the alarms of all open shards of one host. */
+export class AlarmScheduler {
+  readonly monitor: AlarmMonitor;
+  readonly #host: HostPort;
+  readonly #clock: ShardClock;
+  readonly #source: AlarmSource;
+  readonly #port: AlarmPort;
+  readonly #shards = new Map<number, ShardAlarms>();
+  /** The shards of the next poll. */
+  readonly #stale = new Set<number>();
+  /** Alarms that are due and wait for their start, the oldest first. */
+  readonly #starts: (() => void)[] = [];
+  #isPolling = false;
+  #cancelTick: (() => void) | undefined;
+
+  constructor(host: HostPort, clock: ShardClock, source: AlarmSource) {
+    this.#host = host;
+    this.#clock = clock;
+    this.#source = source;
+    this.monitor = new AlarmMonitor(host, this.#shards);
+    this.#port = {
+      clock,
+      monitor: this.monitor,
+      wallMs: () => host.wallMs(),
+      run: (key) => new Promise((resolve) => this.#enqueue(() => host.call(key, ALARM, ALARM.method, resolve))),
+      refill: (id) => this.#refill(id),
+    };
+  }
+
+  /** Runs the alarms of a shard until `signal` aborts. */
+  open(id: number, signal: AbortSignal): ShardAlarms {
+    const alarms = new ShardAlarms(id, this.#port);
+    this.#shards.set(id, alarms);
+    signal.addEventListener('abort', () => {
+      alarms.close();
+      this.#shards.delete(id);
+      if (this.#shards.size > 0) return;
+      this.#cancelTick?.();
+      this.#cancelTick = undefined;
+    });
+    this.#cancelTick ??= this.#clock.after(ALARM_POLL_MS, () => this.#tick());
+    this.#refill(id);
+    return alarms;
+  }
+
+  #tick(): void {
+    this.#cancelTick = this.#clock.after(ALARM_POLL_MS, () => this.#tick());
+    this.monitor.check();
+    for (const id of this.#shards.keys()) this.#refill(id);
+  }
+
+  #refill(id: number): void {
+    this.#stale.add(id);
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    this.#host.soon(() => void this.#pollWhileStale());
+  }
+
+  async #pollWhileStale(): Promise<void> {
+    while (this.#stale.size > 0) {
+      const ids = [...this.#stale].filter((id) => this.#shards.has(id));
+      this.#stale.clear();
+      // The store's client has reported the failure, and the next tick tries again.
+      if (ids.length > 0) await this.#poll(ids).catch(() => undefined);
+    }
+    this.#isPolling = false;
+  }
+
+  async #poll(ids: number[]): Promise<void> {
+    const limit = Math.max(SHARD_ALARMS_MIN, Math.floor(POLL_ALARMS_MAX / this.#shards.size));
+    const found = await this.#source(ids, this.#host.wallMs() + HORIZON_MS, limit);
+    const byShard = new Map(ids.map((id): [number, NextAlarm[]] => [id, []]));
+    for (const alarm of found.sort((a, b) => a.dueAt - b.dueAt)) byShard.get(alarm.shard)?.push(alarm);
+    for (const [id, alarms] of byShard) this.#shards.get(id)?.onPoll(alarms, limit);
+  }
+
+  #enqueue(start: () => void): void {
+    if (this.#starts.push(start) === 1) this.#host.soon(() => this.#startSome());
+  }
+
+  #startSome(): void {
+    const starts = this.#starts.splice(0, STARTS_PER_TURN);
+    if (this.#starts.length > 0) this.#host.soon(() => this.#startSome());
+    for (const start of starts) start();
+  }
+}

@@ -1,0 +1,93 @@
+import type { ShardClock } from '../../index.ts';
+import type { Effect } from '../invoke.ts';
+import type { NextAlarm } from '../store.ts';
+import type { AlarmMonitor } from './monitor.ts';
+
+/** A host keeps the alarms of this much future in memory, ms. A poll may fail once without making one late. */
+export const HORIZON_MS = 5000;
+
+/** What the alarms of a shard need from their host. */
+export interface AlarmPort {
+  readonly clock: ShardClock;
+  readonly monitor: AlarmMonitor;
+  wallMs(): number;
+  /** Resolves when the run has ended, or was turned away. */
+  run(key: string): Promise<void>;
+  /** Asks for the next alarms of this shard soon. */
+  refill(shard: number): void;
+}
+
+/**
+ * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm in its actor's turn, and
+ * the next poll finds an alarm whose run has not committed.
+ */
+export class ShardAlarms {
+  readonly #id: number;
+  readonly #port: AlarmPort;
+  readonly #timers = new Map<string, { readonly dueAt: number; readonly cancel: () => void }>();
+  /** When each running alarm was due. */
+  readonly #running = new Map<string, number>();
+  /** The alarms of the latest poll that have not run or changed since, the earliest first. */
+  #polled = new Map<string, number>();
+  /** While the shard has more alarms than a poll returns: it is polled again when only so many of these are left. */
+  #refillAt = -1;
+  #isClosed = false;
+
+  constructor(id: number, port: AlarmPort) {
+    this.#id = id;
+    this.#port = port;
+  }
+
+  /** When the oldest alarm that has not run was due; Infinity without one. */
+  get oldestDueAt(): number {
+    let [oldest = Number.POSITIVE_INFINITY] = this.#polled.values();
+    for (const dueAt of this.#running.values()) oldest = Math.min(oldest, dueAt);
+    return oldest;
+  }
+
+  /** Takes the result of a poll, the earliest first. It may be older than what plan() has heard. */
+  onPoll(alarms: readonly NextAlarm[], limit: number): void {
+    this.#refillAt = alarms.length >= limit ? limit / 2 : -1;
+    this.#polled = new Map(alarms.map(({ key, dueAt }) => [key, dueAt]));
+    for (const { key, dueAt } of alarms)
+      if (!this.#running.has(key) && dueAt < (this.#timers.get(key)?.dueAt ?? Number.POSITIVE_INFINITY))
+        this.plan(key, dueAt);
+  }
+
+  /** Replaces the timer of a key. */
+  plan(key: string, dueAt: number | undefined): void {
+    const { clock, wallMs } = this.#port;
+    this.#timers.get(key)?.cancel();
+    this.#timers.delete(key);
+    if (dueAt !== this.#polled.get(key)) this.#polled.delete(key);
+    if (dueAt === undefined || this.#isClosed || dueAt - wallMs() > HORIZON_MS) return;
+    // A timer may fire early, and the wall clock may have gone back.
+    const fire = (): void => (wallMs() < dueAt ? this.plan(key, dueAt) : void this.#run(key, dueAt));
+    this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
+  }
+
+  /** A run has committed. Without `hasRun` it has found its alarm moved or deleted. */
+  onRun(key: string, { state, failure }: Effect, hasRun: boolean): void {
+    const port = this.#port;
+    if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);
+    else if (hasRun) port.monitor.onSuccess();
+    this.plan(key, state?.alarm?.dueAt);
+    // Only progress causes a poll, so a store that fails is not asked in a loop.
+    if (this.#polled.size > this.#refillAt) return;
+    this.#refillAt = -1;
+    port.refill(this.#id);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { cancel } of this.#timers.values()) cancel();
+    this.#timers.clear();
+  }
+
+  async #run(key: string, dueAt: number): Promise<void> {
+    this.#timers.delete(key);
+    this.#running.set(key, dueAt);
+    await this.#port.run(key);
+    if (this.#running.get(key) === dueAt) this.#running.delete(key);
+  }
+}

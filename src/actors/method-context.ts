@@ -1,0 +1,65 @@
+import { invalidArgument } from '../util/error-helpers.ts';
+import { HearsayError } from '../util/errors.ts';
+import type { Definition } from './definition.ts';
+import type { Run } from './run.ts';
+import type { AlarmContext } from './types.ts';
+
+/** What the methods of one host share. */
+export interface MethodHost {
+  readonly definition: Definition;
+  wallMs(): number;
+}
+
+/** `this` in a method. A class, because an object literal with a getter is slow to create. */
+export class MethodContext implements AlarmContext {
+  readonly key: string;
+  readonly #run: Run;
+  readonly #host: MethodHost;
+
+  constructor(key: string, run: Run, host: MethodHost) {
+    this.key = key;
+    this.#run = run;
+    this.#host = host;
+  }
+
+  get signal(): AbortSignal {
+    return this.#run.signal;
+  }
+
+  readonly delete = (): void => {
+    this.#run.deletes = true;
+  };
+
+  readonly confirmed = (): Promise<void> => this.#run.confirmed() ?? Promise.resolve();
+
+  now(): number {
+    return this.#host.wallMs();
+  }
+
+  setAlarm(time: number): void {
+    this.#requireAlarms('setAlarm');
+    if (!Number.isFinite(time)) {
+      const found = typeof time === 'number' ? time : time === null ? 'null' : typeof time;
+      throw invalidArgument(`setAlarm(): expected a finite number of ms since 1970, got ${found}`);
+    }
+    // A store keeps a 64-bit integer. `|| 0` removes -0.
+    const at = Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(time))) || 0;
+    // An alarm in the past queues behind those that are due already, so a loop of them starves no other.
+    this.#run.alarm = { at, failures: 0, dueAt: Math.max(at, this.now()) };
+  }
+
+  getAlarm(): number | undefined {
+    this.#requireAlarms('getAlarm');
+    return this.#run.alarm?.at;
+  }
+
+  deleteAlarm(): void {
+    this.#requireAlarms('deleteAlarm');
+    this.#run.alarm = undefined;
+  }
+
+  #requireAlarms(caller: string): void {
+    const { alarmProblem } = this.#host.definition;
+    if (alarmProblem) throw new HearsayError('ERR_CONFIG_INVALID', `${caller}(): ${alarmProblem}`);
+  }
+}

@@ -1,0 +1,85 @@
+// A shard without a store, as it moves between hosts.
+import { Buffer } from 'node:buffer';
+import type { ShardConflict } from '../index.ts';
+import { bytesOf, textOf } from '../util/bytes.ts';
+import type { StoredActor, StoredAlarm } from './store.ts';
+
+/** The most that a handoff can move. A write beyond it is refused, or a drain would lose the whole shard. */
+export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * A packed shard is this line, then `key as JSON, tab, version, tab, state` for each actor. An alarm is such a line
+ * too, whose key is in an array. A release without alarms takes it for an actor that nobody calls, and passes it on.
+ */
+export const HEADER = 'hearsay actors 1\n';
+/** The `version` in the line of an alarm. */
+const ALARM_FORMAT = 1;
+const NEWLINE = 10;
+const QUOTE = 34;
+
+/**
+ * Keeps the actors of both copies. Where both have a key, the winner's stays and the other is reported. After
+ * a common history a key that only the loser has may have been deleted, so it is reported too.
+ */
+export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Uint8Array {
+  const kept = unpack(winner);
+  const lost = new Map<string, StoredActor>();
+  let bytes = winner.length;
+  for (const [key, state] of unpack(loser)) {
+    const known = kept.get(key);
+    if (known && conflict.hasCommonHistory && known.json === state.json && known.alarm?.at === state.alarm?.at)
+      continue;
+    if (known || conflict.hasCommonHistory || bytes + sizeOf(key, state) > ACTOR_SHARD_BYTES_MAX) lost.set(key, state);
+    else {
+      kept.set(key, state);
+      bytes += sizeOf(key, state);
+    }
+  }
+  if (lost.size > 0) conflict.discard(pack(lost));
+  return pack(kept);
+}
+
+export function countActors(packed: Uint8Array): number {
+  return packed.reduce((count, byte, i) => count + Number(byte === NEWLINE && packed[i + 1] === QUOTE), 0);
+}
+
+export function unpack(packed: Uint8Array): Map<string, StoredActor> {
+  const text = textOf(packed);
+  if (!text.startsWith(HEADER)) throw new Error('the state of this shard is not of actors, or of a later release');
+  const actors = new Map<string, StoredActor>();
+  const alarms: [string, StoredAlarm][] = [];
+  for (const line of text.slice(HEADER.length).split('\n').slice(0, -1)) {
+    const [keyJson = '', version, json = ''] = line.split('\t');
+    const key: string | [string] = JSON.parse(keyJson);
+    // A substring would keep the text of the whole shard alive.
+    if (typeof key === 'string') actors.set(key, { version: Number(version), json: textOf(bytesOf(json)) });
+    else alarms.push([key[0], JSON.parse(json)]);
+  }
+  for (const [key, alarm] of alarms) {
+    // A release without alarms may have deleted the actor, or kept the alarms of two copies, the winner's first.
+    const actor = actors.get(key);
+    if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
+  }
+  return actors;
+}
+
+export function pack(actors: Iterable<readonly [string, StoredActor]>): Uint8Array {
+  const lines = Array.from(
+    actors,
+    ([key, { version, json, alarm }]) => `${JSON.stringify(key)}\t${version}\t${json}\n${alarmLine(key, alarm)}`,
+  );
+  return bytesOf(HEADER + lines.join(''));
+}
+
+/** The bytes of an actor in a packed shard. */
+export function sizeOf(key: string, actor: StoredActor | undefined): number {
+  return actor ? Buffer.byteLength(JSON.stringify(key)) + 3 + variableBytes(key, actor) : 0;
+}
+
+/** The part of sizeOf() that a method can change. */
+export function variableBytes(key: string, { version, json, alarm }: StoredActor): number {
+  return String(version).length + Buffer.byteLength(json) + (alarm ? Buffer.byteLength(alarmLine(key, alarm)) : 0);
+}
+
+function alarmLine(key: string, alarm: StoredAlarm | undefined): string {
+  return alarm ? `${JSON.stringify([key])}\t${ALARM_FORMAT}\t${JSON.stringify(alarm)}\n` : '';
+}

@@ -1,0 +1,11 @@
+/** The alarms of one host of actors. The counters run since its start. */
+export interface AlarmStats {
+  /** Runs of the handler that were committed. */
+  readonly succeeded: number;
+  /** Runs in which the handler threw or timed out. */
+  readonly failed: number;
+  /** How long ago the oldest alarm that has not run was due, ms; 0 without one. */
+  readonly overdueMs: number;
+  /** Present while an alarm waits for its retry, or is 10 s overdue. */
+  readonly problem?: string;
+}
