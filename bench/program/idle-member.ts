@@ -11,8 +11,8 @@ for await (const line of process.stdin) {
   if (command === 'meet') {
     if (seed !== cluster.self.address) await cluster.join([seed]);
     if (features !== '') await cluster.registry().register({ name: 'web', port: 80 });
-    if (features === 'shards')
-      cluster.shards('keys', { quorum: Math.floor(Number(count) / 2) + 1, gain: () => ({}), answer: () => '' });
+    for (const set of features === 'shards' ? 'abcde' : '')
+      cluster.shards(set, { quorum: Math.floor(Number(count) / 2) + 1, gain: () => ({}), answer: () => '' });
   } else if (command === 'dead') await new Promise((resolve) => cluster.once('dead', resolve));
   console.log(cluster.members().length);
 }

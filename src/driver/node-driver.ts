@@ -1,3 +1,4 @@
+import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
@@ -6,6 +7,7 @@ import { LINK } from '../wire/link.ts';
 import { AcceptedStream } from './accepted-stream.ts';
 import { CrashWatch } from './crash-watch.ts';
 import { LayerLinks } from './links/layer-links.ts';
+import { LeaseProbes } from './links/lease-probes.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { OpenedStream } from './opened-stream.ts';
@@ -28,6 +30,7 @@ export class NodeDriver {
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
   #openLayerLinks: LayerLinks | undefined;
+  #leases: LeaseProbes | undefined;
   /** Set it where the end of a process closes its connections. */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
@@ -65,6 +68,13 @@ export class NodeDriver {
     if (this.linkOwner && !this.#isStopped)
       this.#links ??= new PeerLinks(this.engine, this.#world, LINK.program, this.linkOwner);
     return this.#links;
+  }
+
+  /** Keeps renewing the leases that the program names. */
+  renewLeases(request: LeaseRequest): void {
+    if (this.#isStopped) return;
+    this.#leases ??= new LeaseProbes(this.engine, this.#world);
+    this.#leases.renew(request);
   }
 
   /** Calls the engine, then does what it asks for. */
@@ -141,6 +151,7 @@ export class NodeDriver {
     this.#openStreams?.stop();
     this.#links?.stop();
     this.#openLayerLinks?.stop();
+    this.#leases?.stop();
     this.#watch?.stop();
     this.#tended?.stop();
   }

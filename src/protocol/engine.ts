@@ -425,6 +425,12 @@ export class GossipEngine {
     return slot < 0 ? undefined : this.#parts.members.info(slot);
   }
 
+  /** @internal A member's STATUS, much cheaper than member(). */
+  statusOf(name: string): number | undefined {
+    const slot = this.#parts.members.find(bytesOf(name));
+    return slot < 0 ? undefined : this.#parts.members.status(slot);
+  }
+
   /** @internal The layers that both we and a living member announce, as bits. 0 when it is not living. */
   sharedLayers(name: string): number {
     const { members, self } = this.#parts;

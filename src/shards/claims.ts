@@ -1,8 +1,9 @@
+import { QUORUM_LEASE_MS } from '../calls/lease-port.ts';
 import type { Context } from './context.ts';
 import { type Copies, Copy, RETRY_MS } from './copies.ts';
 import type { Discovery } from './discovery.ts';
 import type { Host, View } from './hosts.ts';
-import { type Lease, QUORUM_LEASE_MS } from './lease.ts';
+import type { Lease } from './lease.ts';
 import { compareEpochs } from './lineage.ts';
 import { type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
 import type { Presence } from './presence.ts';

@@ -1,9 +1,9 @@
 import { type Handler, SERVICE } from '../calls/request.ts';
+import { Contacts } from './contacts.ts';
 import { callerRecord } from './context.ts';
 import { Discovery } from './discovery.ts';
 import { Group } from './group.ts';
 import { recordOf } from './hosts.ts';
-import { Contacts } from './lease.ts';
 import { encodeReply, jsonOf, nameOf } from './messages.ts';
 import type { ShardsPort } from './port.ts';
 import type { SharedByHosts } from './shard-host.ts';
@@ -51,7 +51,6 @@ export class Groups {
   }
 
   onMemberChange(member: string): void {
-    this.#shared.contacts.onMemberChange(member);
     this.#shared.discovery.onMemberChange(member);
     for (const { context } of this.#groups) context.hosts.onMemberChange(member);
   }
@@ -80,6 +79,7 @@ export class Groups {
   }
 
   stop(): void {
+    this.#shared.contacts.stop();
     for (const group of this.#groups) group.stop();
   }
 

@@ -1,14 +1,7 @@
-import { NO_BYTES } from '../calls/frames.ts';
-import { SERVICE } from '../calls/request.ts';
+import { QUORUM_LEASE_MS, type Quorum, RENEW_MS } from '../calls/lease-port.ts';
+import { type Contacts, type Holder, NOBODY } from './contacts.ts';
 import type { Context } from './context.ts';
-import type { ShardsPort } from './port.ts';
 
-/** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
-export const QUORUM_LEASE_MS = 1200;
-/** A lease of this age is renewed with the hosts that answered last, and one of that age with all, ms. */
-const RENEW_MS = 300;
-const URGENT_MS = 500;
-const TICK_MS = 200;
 /**
  * A host whose timers were late by this much may have been declared dead, ms. It gets as long again to renew
  * its lease.
@@ -16,59 +9,11 @@ const TICK_MS = 200;
 const BLOCKED_MS = 600;
 
 /**
- * When other members last confirmed a probe. Their engines answer, so a blocked program does not matter. A
- * member closes the links of one that it has declared dead, and so confirms nothing for it. All names share
- * one instance.
- */
-export class Contacts {
-  readonly #port: ShardsPort;
-  /** When the latest confirmed probe was sent. */
-  readonly #confirmedMs = new Map<string, number>();
-  readonly #probing = new Set<string>();
-
-  constructor(port: ShardsPort) {
-    this.#port = port;
-  }
-
-  confirmedMs(member: string): number {
-    return this.#confirmedMs.get(member) ?? Number.NEGATIVE_INFINITY;
-  }
-
-  probe(member: string): void {
-    const { calls, clock } = this.#port;
-    const sentMs = clock.now();
-    if (this.#probing.has(member) || sentMs - this.confirmedMs(member) < TICK_MS) return;
-    this.#probing.add(member);
-    const request = calls.request(member, SERVICE.probes, NO_BYTES, (outcome) => {
-      cancel();
-      this.#probing.delete(member);
-      if (outcome instanceof Uint8Array) this.#confirmedMs.set(member, sentMs);
-    });
-    const cancel = clock.after(QUORUM_LEASE_MS, () => {
-      // After a partition, a new stream works sooner than one that TCP has backed off.
-      calls.replaceLink(member);
-      request.cancel('timed out');
-    });
-  }
-
-  onMemberChange(member: string): void {
-    if (this.#confirmedMs.has(member) && !this.#port.member(member)) this.#confirmedMs.delete(member);
-  }
-}
-
-interface Confirmations {
-  /** The other hosts, those with the latest confirmations first. */
-  readonly others: readonly string[];
-  /** The time that a quorum has confirmed. */
-  readonly confirmedMs: number;
-}
-
-/**
  * Proof that a host is on the side of a quorum. The member list cannot give it: a member that is cut off
  * takes seconds to suspect all others, while they declare it dead within one. Without a quorum the lease
  * needs no confirmation, and lapses only for the time in which the host does not run.
  */
-export class Lease {
+export class Lease implements Holder {
   /** Number of other hosts that must confirm. */
   readonly needed: number;
   /** Called once for each time that it has run out, before it is valid again, with its last renewal. */
@@ -81,6 +26,8 @@ export class Lease {
   #tickedMs: number;
   #wasValid = false;
   #isHeld = false;
+  /** The last result of quorums(), and what it was made from. */
+  #known: { readonly view: unknown; readonly away: string; readonly quorums: readonly Quorum[] } | undefined;
 
   constructor(context: Context, contacts: Contacts, quorum: number, onTick: () => void) {
     this.#context = context;
@@ -88,7 +35,7 @@ export class Lease {
     this.needed = quorum - 1;
     this.#onTick = onTick;
     this.#tickedMs = context.clock.now();
-    context.after(TICK_MS, () => this.#tick());
+    contacts.add(this);
   }
 
   get isValid(): boolean {
@@ -106,9 +53,9 @@ export class Lease {
     return nowMs >= this.#graceUntilMs;
   }
 
-  /** When a host in a lost zone last confirmed a probe. If TCP still works, it has renewed its lease too. */
+  /** Until when a host in a lost zone may have renewed its lease: TCP has worked at most until our next probe of it. */
   get lostZoneContactMs(): number {
-    return Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
+    return RENEW_MS + Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
   }
 
   get #inLostZones(): string[] {
@@ -117,43 +64,52 @@ export class Lease {
     return away.map(({ host }) => host.name).filter((name) => port.absence(name) === 'zoneLost');
   }
 
-  /** Sends the probes that are due. */
+  /** Reads the latest confirmations, and has the engine probe the present hosts. */
   renew(): void {
-    const { others, confirmedMs } = this.#extend();
-    const ageMs = this.#context.clock.now() - confirmedMs;
-    if (ageMs < RENEW_MS || others.length < this.needed) return;
-    // If one of these has crashed, all are asked in the next tick, with half of the lease left.
-    for (const name of ageMs < URGENT_MS ? others.slice(0, this.needed) : others) this.#contacts.probe(name);
+    this.#extend();
+    this.#contacts.update();
   }
 
-  #extend(): Confirmations {
+  quorums(): readonly Quorum[] {
+    if (this.needed === 0) return NOBODY;
+    const { view } = this.#context.hosts;
+    const inLostZones = this.#inLostZones;
+    const away = inLostZones.length === 0 ? '' : JSON.stringify(inLostZones);
+    if (this.#known?.view !== view || this.#known.away !== away) {
+      const each = inLostZones.map((name) => ({ members: [name], needed: 1 }));
+      this.#known = { view, away, quorums: [{ members: this.#others, needed: this.needed }, ...each] };
+    }
+    return this.#known.quorums;
+  }
+
+  tick(): number {
+    this.#extend();
+    this.#wasValid = !this.isLost && this.isValid;
+    this.#tickedMs = this.#context.clock.now();
+    this.#onTick();
+    return this.#untilMs;
+  }
+
+  /**
+   * The engine renews on its own, so only this thread's reading extends the lease. A gap in these readings is a lapse,
+   * however fresh the confirmations are: a blocked or paused program loses its right to answer.
+   */
+  #extend(): void {
     const nowMs = this.#context.clock.now();
     const lengthMs = this.needed === 0 ? BLOCKED_MS : QUORUM_LEASE_MS;
     if (this.#isHeld && nowMs >= this.#untilMs) this.onLapse?.(this.#untilMs - lengthMs);
-    const found = this.needed === 0 ? { others: [], confirmedMs: nowMs } : this.#confirmations();
-    this.#untilMs = Math.max(this.#untilMs, found.confirmedMs + lengthMs);
+    this.#untilMs = Math.max(this.#untilMs, (this.needed === 0 ? nowMs : this.#confirmedMs) + lengthMs);
     this.#isHeld = nowMs < this.#untilMs;
-    return found;
   }
 
-  #confirmations(): Confirmations {
+  get #others(): string[] {
     const { hosts, port } = this.#context;
-    const contacts = this.#contacts;
-    const others = hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
-    others.sort((a, b) => contacts.confirmedMs(b) - contacts.confirmedMs(a) || 0);
-    const last = others[this.needed - 1];
-    const confirmedMs = last === undefined ? Number.NEGATIVE_INFINITY : contacts.confirmedMs(last);
-    return { others, confirmedMs };
+    return hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
   }
 
-  #tick(): void {
-    const context = this.#context;
-    this.renew();
-    for (const name of this.#inLostZones) this.#contacts.probe(name);
-    this.#wasValid = !this.isLost && this.isValid;
-    this.#tickedMs = context.clock.now();
-    this.#onTick();
-    const leftMs = Math.ceil(this.#untilMs - this.#tickedMs);
-    context.after(leftMs > 0 ? Math.min(TICK_MS, leftMs) : TICK_MS, () => this.#tick());
+  /** The time that a quorum has confirmed. */
+  get #confirmedMs(): number {
+    const latestFirst = this.#others.map((name) => this.#contacts.confirmedMs(name)).sort((a, b) => b - a || 0);
+    return latestFirst[this.needed - 1] ?? Number.NEGATIVE_INFINITY;
   }
 }

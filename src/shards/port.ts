@@ -1,4 +1,5 @@
 import type { Calls } from '../calls/calls.ts';
+import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
 import type { Interceptors } from './interceptors.ts';
@@ -31,10 +32,11 @@ export interface ShardsPort {
   /** When this process started. It tells the processes of one name apart. */
   readonly bootId: number;
   readonly clock: Clock;
-  readonly calls: Pick<Calls, 'request' | 'replaceLink'>;
+  readonly calls: Pick<Calls, 'request'>;
   readonly map: HostMap;
   readonly nesting: Nesting;
   readonly interceptors: Interceptors;
+  renewLeases(request: LeaseRequest): void;
   member(name: string): LivingMember | undefined;
   /** Why a member is not living. 'ended': it has left, or was seen to crash. */
   absence(name: string): 'ended' | 'silent' | 'zoneLost';

@@ -1,12 +1,13 @@
 import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.ts';
 import { Claims } from './claims.ts';
+import type { Contacts } from './contacts.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
 import type { Discovery } from './discovery.ts';
 import { Drain } from './drain.ts';
 import { Handoffs } from './handoff.ts';
 import { type HostRecord, queuedAt, SINGLETON, STAGE, shardOfKey, VERSION, type View } from './hosts.ts';
-import { type Contacts, Lease } from './lease.ts';
+import { Lease } from './lease.ts';
 import {
   type Control,
   encodeResult,

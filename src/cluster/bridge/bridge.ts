@@ -1,3 +1,4 @@
+import type { LeaseRequest } from '../../calls/lease-port.ts';
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import type { Handover } from '../../driver/links/handed-links.ts';
 import type { LayerCaller } from '../../layers/call.ts';
@@ -31,6 +32,7 @@ export interface RuntimeCommands {
   layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
   /** Announces that this node has replicated maps. */
   replicate: { args: []; answer: undefined };
+  renewLeases: { args: [request: LeaseRequest]; answer: undefined };
   ping: { args: [name: string]; answer: number };
   /** Pings all living members. */
   callRoll: { args: []; answer: RollCall };

@@ -206,6 +206,7 @@ export class ClusterShards {
       clock: this.#clock,
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,
+      renewLeases: (request) => this.#links.renewLeases(request),
       interceptors: this.#interceptors,
       nesting: new Nesting(new AsyncLocalStorage<AnswerScope>()),
       member: (name) => {

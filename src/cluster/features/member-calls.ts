@@ -1,4 +1,5 @@
 import { Calls, type LinkStats } from '../../calls/calls.ts';
+import type { LeaseRequest } from '../../calls/lease-port.ts';
 import { type LinkEvent, RECORD_DATA_BYTES } from '../../calls/link-port.ts';
 import { type Handler, type Outcome, SERVICE, type Service } from '../../calls/request.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
@@ -59,6 +60,15 @@ export class MemberCalls {
 
   onMemberChange(member: MemberInfo): void {
     if (this.#calls && member.status > STATUS.suspect) this.#calls.onGone(member.name, member.status === STATUS.left);
+  }
+
+  renewLeases(request: LeaseRequest): void {
+    // It fails only when the node has stopped.
+    if (!this.#isStopped)
+      this.#port
+        .bridge()
+        .call('renewLeases', request)
+        .catch(() => undefined);
   }
 
   /** False when a link to this name is not worth a try. */

@@ -1,3 +1,4 @@
+import type { LeaseRequest } from '../../calls/lease-port.ts';
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
 import { callLayer } from '../../layers/call.ts';
 import type { LeafMail } from '../../layers/leaves/index.ts';
@@ -42,6 +43,7 @@ export interface CommandDriver {
   /** Calls the engine, then does what it asks for. */
   turn<T>(step: (nowMs: number) => T): T;
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
+  renewLeases(request: LeaseRequest): void;
   stats(): ClusterStats;
   /** The node is about to leave, so it stops looking for other members. */
   leaving(): void;
@@ -208,6 +210,7 @@ export class CommandRunner {
       await callLayer(this.#layers, 'maps', 'open');
       return undefined;
     },
+    renewLeases: async (request) => void this.#driver.renewLeases(request),
     ping: async (name) => {
       if (!this.#driver.engine.member(name))
         throw new HearsayError('ERR_MEMBER_UNKNOWN', `ping: no member is named ${JSON.stringify(name)}`);

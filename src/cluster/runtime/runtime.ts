@@ -170,6 +170,7 @@ export class NodeRuntime {
         clock: systemClock(false),
         turn: (step) => this.#driver.turn(step),
         resolve,
+        renewLeases: (request) => this.#driver.renewLeases(request),
         stats: () => this.#stats(),
         leaving: () => this.#rejoiner?.stop(),
         stop: () => this.stop(),

@@ -58,6 +58,8 @@ export class HandedLinks {
       keys: this.#port.keys(),
       silentTicksMax,
       session: { handOver: () => false, isStalled: () => this.#port.isStalled(member) },
+      // No probe of a lease travels on it.
+      mayConfirm: () => true,
       emit: (event) => this.#events.push(event),
       reject: report,
       count: (out, back) => {

@@ -54,6 +54,8 @@ export interface PeerLinkPort {
         /** True while the other side's program is blocked. It may be the one that writes the keepalives. */
         isStalled(): boolean;
       };
+  /** False when the other side must get no receipt for a probe, because that would renew its lease. */
+  mayConfirm(): boolean;
   emit(event: LinkEvent): void;
   /** Counts a link that is closed for a REJECT code. */
   reject(code: number): void;
@@ -211,7 +213,10 @@ export class PeerLink {
     }
     if (data.length > 0 || credit > 0) this.#port.emit({ kind: 'data', id, data, credit });
     if (flags & RECORD_FLAG.receipt) this.#port.emit({ kind: 'receipt', id });
-    if (flags & RECORD_FLAG.wantsReceipt) this.#send({ flags: RECORD_FLAG.receipt, credit: 0, data: NO_BYTES });
+    if (!(flags & RECORD_FLAG.wantsReceipt)) return;
+    if (data.length > 0 || this.#port.mayConfirm())
+      this.#send({ flags: RECORD_FLAG.receipt, credit: 0, data: NO_BYTES });
+    else this.#fail('it was declared dead', false);
   };
 
   #send(record: LinkRecord): void {

@@ -107,7 +107,8 @@ export class PeerLinks {
       return;
     }
     const { address } = found;
-    const kind = isForRequests && layers & MESSAGING_BIT ? LINK.requests : this.#kind;
+    const wanted = isForRequests ? LINK.requests : this.#kind;
+    const kind = layers & MESSAGING_BIT ? wanted : LINK.program;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
       else if (this.#connecting.delete(id)) this.#greet({ kind: 'opened', id, member, address }, kind, outcome);
@@ -142,6 +143,7 @@ export class PeerLinks {
       keys: this.#keys,
       silentTicksMax,
       session: hasSession ? { handOver, isStalled: () => engine.member(member)?.stalled === true } : undefined,
+      mayConfirm: () => (engine.statusOf(member) ?? STATUS.dead) !== STATUS.dead,
       emit: (event) => this.#emit(event),
       reject: (code) => engine.noteStreamError(code, connection.remote),
       count: (sent, received) => id > 0 && engine.noteStreamBytes(address, sent, received),

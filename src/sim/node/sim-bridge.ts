@@ -74,6 +74,7 @@ export class SimBridge implements Bridge {
       clock: environment.clock,
       turn: (step) => environment.turn(step),
       resolve: async (seeds) => resolveSeeds(seeds, node.address, environment.addressOf),
+      renewLeases: (request) => node.driver.renewLeases(request),
       stats: () => this.#stats(),
       leaving: () => node.rejoiner.stop(),
       stop: async () => this.#stop(),

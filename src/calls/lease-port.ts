@@ -1,0 +1,42 @@
+/** What the program's thread and the engine share to keep the leases of hosts (docs/internals/shards.md, "Quorum"). */
+
+/** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
+export const QUORUM_LEASE_MS = 1200;
+/** A lease of this age is renewed with the members that answered last, ms. */
+export const RENEW_MS = 400;
+
+/** `needed` of these members must confirm probes. */
+export interface Quorum {
+  readonly members: readonly string[];
+  readonly needed: number;
+}
+
+/** Tells the engine whom to probe from now on. */
+export interface LeaseRequest {
+  /** The program's clock when it asked. The engine writes all times by that clock. */
+  readonly nowMs: number;
+  readonly quorums: readonly Quorum[];
+  /** The memory of a Confirmation for each member that the last request did not name. */
+  readonly added: ReadonlyMap<string, SharedArrayBuffer>;
+}
+
+/** When the latest probe that a member has confirmed was sent. The engine writes it, and the program reads it. */
+export class Confirmation {
+  readonly memory: SharedArrayBuffer;
+  /** Whole ms plus one, so that new memory means never. */
+  readonly #cell: BigInt64Array;
+
+  constructor(memory = new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT)) {
+    this.memory = memory;
+    this.#cell = new BigInt64Array(memory);
+  }
+
+  get sentMs(): number {
+    const stored = Number(Atomics.load(this.#cell, 0));
+    return stored > 0 ? stored - 1 : Number.NEGATIVE_INFINITY;
+  }
+
+  set sentMs(ms: number) {
+    Atomics.store(this.#cell, 0, BigInt(Math.floor(ms) + 1));
+  }
+}

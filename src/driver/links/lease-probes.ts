@@ -1,0 +1,98 @@
+import { NO_BYTES } from '../../calls/frames.ts';
+import { Confirmation, type LeaseRequest, QUORUM_LEASE_MS, type Quorum, RENEW_MS } from '../../calls/lease-port.ts';
+import { SERVICE } from '../../calls/request.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import { LINK } from '../../wire/link.ts';
+import { EngineCalls } from './engine-calls.ts';
+import type { LinkWorld } from './peer-links.ts';
+
+/** If a member that was asked has crashed, all are asked this much later, with half of the lease left, ms. */
+const RETRY_MS = 200;
+/** A timer may fire this much too early, ms. */
+const EARLY_MS = 2;
+
+interface Contact {
+  readonly published: Confirmation;
+  /** When the latest confirmed probe was sent, by the engine's clock. */
+  confirmedMs: number;
+  isProbing: boolean;
+}
+
+/**
+ * Renews the leases of all sets of shards of a host. A probe is an empty record, which the other engine confirms unless
+ * it has declared this member dead. Probes have links of their own, so that they never queue behind data.
+ */
+export class LeaseProbes {
+  readonly #world: LinkWorld;
+  readonly #ends: EngineCalls;
+  #contacts = new Map<string, Contact>();
+  #quorums: readonly Quorum[] = [];
+  /** The program's clock minus ours, or less by the delay of a request. Less only shortens a lease. */
+  #offsetMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(engine: GossipEngine, world: LinkWorld) {
+    this.#world = world;
+    this.#ends = new EngineCalls(engine, world, LINK.layers, () => {});
+  }
+
+  renew({ nowMs, quorums, added }: LeaseRequest): void {
+    this.#offsetMs = Math.max(this.#offsetMs, nowMs - this.#world.now());
+    const contacts = new Map<string, Contact>();
+    for (const [member, memory] of added) {
+      const published = new Confirmation(memory);
+      contacts.set(member, { published, confirmedMs: Number.NEGATIVE_INFINITY, isProbing: false });
+    }
+    for (const member of quorums.flatMap(({ members }) => members))
+      if (!contacts.has(member)) contacts.set(member, this.#contacts.get(member) as Contact);
+    this.#contacts = contacts;
+    this.#quorums = quorums;
+    this.#plan(true);
+  }
+
+  stop(): void {
+    this.#quorums = [];
+    this.#cancelTimer?.();
+    this.#ends.stop();
+  }
+
+  /** Sets the timer for the next renewal. With `mayProbe` it sends the probes that are due. */
+  #plan(mayProbe: boolean): void {
+    const nowMs = this.#world.now();
+    const confirmedMs = (member: string): number => (this.#contacts.get(member) as Contact).confirmedMs;
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { members, needed } of this.#quorums) {
+      if (members.length < needed) continue;
+      const latestFirst = [...members].sort((a, b) => confirmedMs(b) - confirmedMs(a) || 0);
+      const renewMs = confirmedMs(latestFirst[needed - 1] as string) + RENEW_MS;
+      const isUrgent = nowMs >= renewMs + RETRY_MS - 2 * EARLY_MS;
+      if (mayProbe && nowMs >= renewMs - EARLY_MS)
+        for (const member of isUrgent ? latestFirst : latestFirst.slice(0, needed)) this.#probe(member, nowMs);
+      dueMs = Math.min(dueMs, nowMs < renewMs - EARLY_MS ? renewMs : nowMs + RETRY_MS);
+    }
+    if (!mayProbe && dueMs <= nowMs + RETRY_MS) return;
+    this.#cancelTimer?.();
+    if (Number.isFinite(dueMs)) this.#cancelTimer = this.#world.after(dueMs - nowMs, () => this.#plan(true));
+  }
+
+  #probe(member: string, sentMs: number): void {
+    const contact = this.#contacts.get(member) as Contact;
+    if (contact.isProbing || sentMs - contact.confirmedMs < RETRY_MS) return;
+    contact.isProbing = true;
+    const { calls } = this.#ends;
+    const request = calls.request(member, SERVICE.probes, NO_BYTES, (outcome) => {
+      cancel();
+      contact.isProbing = false;
+      if (!(outcome instanceof Uint8Array)) return;
+      contact.confirmedMs = sentMs;
+      contact.published.sentMs = sentMs + this.#offsetMs;
+      // This saves the wake-up for the retry.
+      this.#plan(false);
+    });
+    const cancel = this.#world.after(QUORUM_LEASE_MS, () => {
+      // After a partition, a new stream works sooner than one that TCP has backed off.
+      calls.replaceLink(member);
+      request.cancel('timed out');
+    });
+  }
+}

@@ -1,0 +1,81 @@
+import { Confirmation, type Quorum } from '../calls/lease-port.ts';
+import type { ShardsPort } from './port.ts';
+
+/** Longest time between two checks of the leases, ms. */
+const TICK_MS = 200;
+/** A lease with less time left was not renewed as usual, ms. */
+const OVERDUE_MS = 750;
+
+export const NOBODY: readonly Quorum[] = [];
+
+/** A lease, as Contacts sees it. */
+export interface Holder {
+  /** Who has to confirm probes. The same array while that does not change. */
+  quorums(): readonly Quorum[];
+  /** Checks the lease. Returns when it runs out. */
+  tick(): number;
+}
+
+/**
+ * What the leases of all names share: one timer, and the times at which other members last confirmed a probe. The
+ * engine sends the probes, so renewing a lease does not wake this thread.
+ */
+export class Contacts {
+  readonly #port: ShardsPort;
+  /** With the quorums that the engine knows. */
+  readonly #holders = new Map<Holder, readonly Quorum[]>();
+  #confirmations = new Map<string, Confirmation>();
+  #cancelTick: (() => void) | undefined;
+
+  constructor(port: ShardsPort) {
+    this.#port = port;
+  }
+
+  add(holder: Holder): void {
+    this.#holders.set(holder, NOBODY);
+    this.#cancelTick ??= this.#port.clock.after(TICK_MS, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#cancelTick?.();
+  }
+
+  confirmedMs(member: string): number {
+    return this.#confirmations.get(member)?.sentMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Tells the engine whom to probe, if that has changed or with `isForced`. */
+  update(isForced = false): void {
+    let hasChanged = isForced;
+    for (const [holder, known] of this.#holders) {
+      const quorums = holder.quorums();
+      hasChanged ||= quorums !== known;
+      this.#holders.set(holder, quorums);
+    }
+    if (!hasChanged) return;
+    const quorums = [...new Map([...this.#holders.values()].flat().map((one) => [JSON.stringify(one), one])).values()];
+    const added = new Map<string, SharedArrayBuffer>();
+    const before = this.#confirmations;
+    this.#confirmations = new Map();
+    for (const member of new Set(quorums.flatMap(({ members }) => members))) {
+      const confirmation = before.get(member) ?? new Confirmation();
+      this.#confirmations.set(member, confirmation);
+      if (!before.has(member)) added.set(member, confirmation.memory);
+    }
+    this.#port.renewLeases({ nowMs: this.#port.clock.now(), quorums, added });
+  }
+
+  #tick(): void {
+    const { clock } = this.#port;
+    let pauseMs = TICK_MS;
+    let isOverdue = false;
+    for (const [holder, quorums] of this.#holders) {
+      const leftMs = Math.ceil(holder.tick() - clock.now());
+      if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
+      isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
+    }
+    // Each request lets the engine correct its estimate of our clock, which a delayed one has spoiled.
+    this.update(isOverdue);
+    this.#cancelTick = clock.after(pauseMs, () => this.#tick());
+  }
+}
