@@ -4,7 +4,7 @@
 import { broadcast } from '../../modules/layers/broadcast/index.js';
 import { ringPosition } from '../../modules/util/ring.js';
 import { EventHeap } from '../../modules/sim/time/event-heap.js';
-import { bytesOf } from '../../modules/util/bytes.js';
+import { bytesOf, concatBytes } from '../../modules/util/bytes.js';
 import { mixBits } from '../../modules/util/hash.js';
 import { Prng } from '../../modules/util/prng.js';
 import { RoundTrips } from '../../modules/util/round-trips.js';
@@ -116,7 +116,7 @@ export class LightCluster {
       self,
       random: () => random.unit(),
       send: (to, body, options) => {
-        const isLost = this.#send(self, to, body);
+        const isLost = this.#send(self, to, options?.tail ? concatBytes([body, options.tail]) : body);
         options?.done?.(isLost ? 'lost' : undefined);
       },
       has: (member) => member !== self,

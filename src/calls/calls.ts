@@ -93,15 +93,23 @@ export class Calls {
 
   /**
    * Sends a request. `done` is called once, and never before this returns. Do not change `body` afterwards.
-   * A request of the service `messages` has no reply: it is done when the receiver's engine has it.
+   * A request of the service `messages` has no reply: it is done when the receiver's engine has it. Its body may
+   * go on in `tail`.
    */
-  request(to: string, service: Service, body: Uint8Array, done: (outcome: Outcome) => void): Request {
-    const cost = body.length + REQUEST_COST_BYTES;
+  request(
+    to: string,
+    service: Service,
+    body: Uint8Array,
+    done: (outcome: Outcome) => void,
+    tail?: Uint8Array,
+  ): Request {
+    const cost = body.length + (tail?.length ?? 0) + REQUEST_COST_BYTES;
     this.#queuedBytes += cost;
-    const request = new Request(service, body, (outcome) => {
+    const finish = (outcome: Outcome): void => {
       this.#queuedBytes -= cost;
       done(outcome);
-    });
+    };
+    const request = new Request(service, body, finish, tail);
     // A queue that is full of calls must not stop a handoff or a probe.
     const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));

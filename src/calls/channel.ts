@@ -35,11 +35,12 @@ export abstract class Channel {
     const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;
     if (!this.#canWrite && !isCreditDue && !wantsReceipt) return;
     do {
-      const data = this.writer.take(Math.min(this.windowBytes, RECORD_DATA_BYTES));
+      const waitingBytes = this.writer.bytes;
+      const pieces = this.writer.take(Math.min(this.windowBytes, RECORD_DATA_BYTES));
       const credit = isBehind ? 0 : this.#creditBytes;
-      this.windowBytes -= data.length;
+      this.windowBytes -= waitingBytes - this.writer.bytes;
       this.#creditBytes -= credit;
-      commands.push({ kind: 'write', id: this.id, data, credit, wantsReceipt: wantsReceipt && !this.#canWrite });
+      commands.push({ kind: 'write', id: this.id, pieces, credit, wantsReceipt: wantsReceipt && !this.#canWrite });
     } while (this.#canWrite);
   }
 

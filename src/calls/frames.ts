@@ -29,6 +29,8 @@ export const FRAME_HEAD_BYTES = 10;
 export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;
+/** From this length on, a system call costs less than a copy of the frame. */
+const LONG_FRAME_BYTES = 32 * 1024;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -39,11 +41,16 @@ export interface Frame {
   readonly body: Uint8Array;
 }
 
+/** A frame whose body may be in two pieces, so that a long one need not be copied behind its own header. */
+export interface OutgoingFrame extends Frame {
+  readonly tail?: Uint8Array | undefined;
+}
+
 /** Frames that wait to be written, in order. */
 export class FrameWriter {
-  readonly #frames = new Fifo<Frame>();
-  /** Bytes of the first frame's body that are written; -1 before its header. */
-  #at = -1;
+  readonly #frames = new Fifo<OutgoingFrame>();
+  /** Bytes of the first frame that are written, with its header. */
+  #at = 0;
   /** Bytes that wait, with headers. */
   bytes = 0;
 
@@ -52,38 +59,55 @@ export class FrameWriter {
   }
 
   /** Do not change the body afterwards. */
-  add(frame: Frame): void {
+  add(frame: OutgoingFrame): void {
     this.#frames.push(frame);
-    this.bytes += FRAME_HEAD_BYTES + frame.body.length;
+    this.bytes += lengthOf(frame);
   }
 
-  /** The next bytes, at most `bytesMax`. It may be fewer than wait, because a header is never split. */
-  take(bytesMax: number): Uint8Array {
-    const out = new Uint8Array(Math.min(bytesMax, this.bytes));
-    const view = new DataView(out.buffer);
-    let end = 0;
+  /**
+   * The pieces of the next record, at most `bytesMax`. It may be fewer than wait: a header is never split, and a long frame ends its
+   * record, so that the receiver can keep it without a copy.
+   */
+  take(bytesMax: number): Uint8Array[] {
+    const pieces: Uint8Array[] = [];
+    let left = bytesMax;
     for (let frame = this.#frames.first; frame; frame = this.#frames.first) {
-      const { body } = frame;
-      if (this.#at < 0) {
-        if (out.length - end < FRAME_HEAD_BYTES) break;
-        out[end] = frame.kind;
-        out[end + 1] = frame.service;
-        view.setUint32(end + 2, frame.id);
-        view.setUint32(end + 6, body.length);
-        end += FRAME_HEAD_BYTES;
-        this.#at = 0;
-      }
-      const length = Math.min(body.length - this.#at, out.length - end);
-      out.set(length === body.length ? body : body.subarray(this.#at, this.#at + length), end);
-      end += length;
-      this.#at += length;
-      if (this.#at < body.length) break;
+      if (this.#at === 0 && left < FRAME_HEAD_BYTES) break;
+      const length = lengthOf(frame);
+      const [from, to] = [this.#at, Math.min(length, this.#at + left)];
+      if (from === 0) pieces.push(headerOf(frame, length - FRAME_HEAD_BYTES));
+      addPart(pieces, frame.body, FRAME_HEAD_BYTES, from, to);
+      if (frame.tail) addPart(pieces, frame.tail, FRAME_HEAD_BYTES + frame.body.length, from, to);
+      left -= to - from;
+      this.#at = to < length ? to : 0;
+      if (to < length) break;
       this.#frames.shift();
-      this.#at = -1;
+      if (length >= LONG_FRAME_BYTES) break;
     }
-    this.bytes -= end;
-    return end === out.length ? out : out.subarray(0, end);
+    this.bytes -= bytesMax - left;
+    return pieces;
   }
+}
+
+function lengthOf({ body, tail }: OutgoingFrame): number {
+  return FRAME_HEAD_BYTES + body.length + (tail?.length ?? 0);
+}
+
+function headerOf({ kind, service, id }: Frame, length: number): Uint8Array {
+  const header = new Uint8Array(FRAME_HEAD_BYTES);
+  header[0] = kind;
+  header[1] = service;
+  for (let i = 0; i < 4; i++) {
+    header[5 - i] = id >>> (8 * i);
+    header[9 - i] = length >>> (8 * i);
+  }
+  return header;
+}
+
+/** Adds what lies in [from, to) of a frame, of the bytes that begin at `start` in it. */
+function addPart(pieces: Uint8Array[], bytes: Uint8Array, start: number, from: number, to: number): void {
+  const [first, end] = [Math.max(0, from - start), Math.min(bytes.length, to - start)];
+  if (end > first) pieces.push(end - first === bytes.length ? bytes : bytes.subarray(first, end));
 }
 
 /** Reads frames from the data of records. Its memory grows only with the bytes that have arrived. */

@@ -20,7 +20,8 @@ export type LinkCommand =
   | {
       readonly kind: 'write';
       readonly id: number;
-      readonly data: Uint8Array;
+      /** The data of one record. */
+      readonly pieces: readonly Uint8Array[];
       /** Bytes that we have taken since the last write. The other side may send that many more. */
       readonly credit: number;
       /** The other side is asked to confirm this record. */

@@ -154,7 +154,7 @@ export class Outbound extends Channel {
       lane.cancelled--;
       return true;
     }
-    const { service, body } = request;
+    const { service, body, tail } = request;
     if (service === SERVICE.probes) {
       messages.push(lane.waiting.shift() as Request);
       // It takes no id, but it has left the queue.
@@ -163,11 +163,12 @@ export class Outbound extends Channel {
     }
     const isMessage = service === SERVICE.messages;
     // A receipt confirms whole messages, so a message starts only when all of it fits into the window.
-    const freeBytes = this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length : 0);
+    const freeBytes =
+      this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length + (tail?.length ?? 0) : 0);
     if (freeBytes < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;
     lane.waiting.shift();
     request.id = ++this.#lastId;
-    this.writer.add({ kind: isMessage ? FRAME.message : FRAME.request, service, id: request.id, body });
+    this.writer.add({ kind: isMessage ? FRAME.message : FRAME.request, service, id: request.id, body, tail });
     if (isMessage) messages.push(request);
     else {
       lane.open++;

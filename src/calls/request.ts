@@ -28,6 +28,8 @@ export type Handler = (from: string, body: Uint8Array, reply: (body: Uint8Array 
 export class Request {
   readonly service: Service;
   readonly body: Uint8Array;
+  /** The rest of the body. */
+  readonly tail: Uint8Array | undefined;
   /** Its id on the link; 0 until it is sent. */
   id = 0;
   isOver = false;
@@ -35,7 +37,8 @@ export class Request {
   onCancel: ((request: Request) => void) | undefined;
   readonly #done: (outcome: Outcome) => void;
 
-  constructor(service: Service, body: Uint8Array, done: (outcome: Outcome) => void) {
+  constructor(service: Service, body: Uint8Array, done: (outcome: Outcome) => void, tail?: Uint8Array) {
+    this.tail = tail;
     this.service = service;
     this.body = body;
     this.#done = done;

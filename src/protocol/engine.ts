@@ -159,12 +159,13 @@ export class GossipEngine {
     return answerOf(this.#parts.streams.reply(id, message), mayDefer, (laterMs) => this.#advance(laterMs));
   }
 
-  /** @internal Handles the message of a layer that has arrived on this member's link. */
+  /** @internal Handles the message of a layer that has arrived on this member's link. Do not change it later. */
   handleLayerFrame(nowMs: number, member: string, from: Address, frame: Uint8Array): void {
     this.#advance(nowMs);
     const message = openLayerFrame(frame, this.#parts.streamSeal.options);
+    const isOwn = message === frame && frame.length >= 0.9 * frame.buffer.byteLength;
     if (typeof message === 'number') this.noteStreamError(-message, from);
-    else this.#parts.layers.receive(nowMs, this.#parts.members.find(bytesOf(member)), message, true);
+    else this.#parts.layers.receive(nowMs, this.#parts.members.find(bytesOf(member)), message, true, undefined, isOwn);
   }
 
   /** A stream exchange failed. */

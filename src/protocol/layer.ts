@@ -141,6 +141,8 @@ export interface SendOptions {
   readonly isReliable?: boolean | undefined;
   /** Compression would not make it shorter, so a stream carries it as it is. Default false. */
   readonly isDense?: boolean | undefined;
+  /** @internal For a reliable message: the rest of its body, which is not copied. Do not change it afterwards. */
+  readonly tail?: Uint8Array | undefined;
   /** Do not add membership updates to the packet. Default false. */
   readonly isBare?: boolean | undefined;
   /** Called with the result. `problem` is undefined when the message was written. */

@@ -6,7 +6,7 @@ let readBuffer: Uint8Array | undefined;
 const READ_BYTES = 64 * 1024;
 
 /** The stream of a descriptor that another thread has detached. It does not keep the process alive. */
-export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'destroy'> {
+export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'destroy'> {
   readonly #socket: Socket;
   #onData: (chunk: Uint8Array) => void = () => {};
 
@@ -18,6 +18,10 @@ export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' |
     };
     const options = { fd, readable: true, writable: true, onread: { buffer: readBuffer, callback } };
     this.#socket = new Socket(options).unref().on('error', () => {});
+  }
+
+  get isFlushed(): boolean {
+    return this.#socket.writableLength === 0;
   }
 
   onData(handler: (chunk: Uint8Array) => void): void {

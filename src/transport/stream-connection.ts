@@ -28,6 +28,8 @@ export interface StreamConnection {
    * of the short streams.
    */
   persist?(): void;
+  /** @internal True when the system has copied all that was written, so that the writer may change those bytes. */
+  readonly isFlushed?: boolean;
   /**
    * @internal Gives the socket up, and returns its descriptor for another thread. Returns undefined, and changes
    * nothing, when that is not possible.

@@ -228,6 +228,10 @@ class NetStream implements StreamConnection {
     });
   }
 
+  get isFlushed(): boolean {
+    return this.#socket.writableLength === 0;
+  }
+
   get localIp(): Uint8Array | undefined {
     return this.local?.ip;
   }
@@ -275,7 +279,7 @@ class NetStream implements StreamConnection {
   detach(): number | undefined {
     const socket = this.#socket as Socket & { readonly _handle?: { readonly fd?: number } | null };
     // Bytes that wait in either direction would be lost or overtaken.
-    if (socket.writableLength > 0 || socket.readableLength > 0 || socket.destroyed) return undefined;
+    if (!this.isFlushed || socket.readableLength > 0 || socket.destroyed) return undefined;
     const fd = duplicateDescriptor(socket._handle?.fd ?? -1);
     // end() would shut the connection down, for both descriptors.
     if (fd !== undefined) socket.destroy();

@@ -68,11 +68,17 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** One new array with all parts in order. */
-export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
+export function totalLength(parts: readonly Uint8Array[]): number {
   let total = 0;
   for (const part of parts) total += part.length;
-  const out = new Uint8Array(total);
+  return total;
+}
+
+/** One array with all parts in order: a new one, or `out`. */
+export function concatBytes(
+  parts: readonly Uint8Array[],
+  out: Uint8Array = new Uint8Array(totalLength(parts)),
+): Uint8Array {
   let at = 0;
   for (const part of parts) {
     out.set(part, at);

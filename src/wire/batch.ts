@@ -4,8 +4,13 @@
  *   length u16, little-endian | message | length | message ...
  */
 
-/** Longest batch. It fits into one datagram, beside names, label and encryption. */
-export const BATCH_BYTES_MAX = 60 * 1024;
+/** Longest batch. It fits into one record of a link. */
+export const BATCH_BYTES_MAX = 250 * 1024;
+/**
+ * Longest batch that fits into one datagram, beside names, label and encryption. It is the limit for a batch with a
+ * message that would travel in a datagram if it were alone, and for each message.
+ */
+export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */
 export const BATCH_MESSAGES_MAX = 1024;
 /** What a message takes in a batch beside its data. */
@@ -43,6 +48,18 @@ export function entriesOf(batch: Uint8Array): Uint8Array[] {
     at = end;
   }
   return entries;
+}
+
+/** Cuts a valid batch into batches of at most `bytesMax`, or of one message. They are views. */
+export function cutBatch(batch: Uint8Array, bytesMax: number): { data: Uint8Array; count: number }[] {
+  const pieces = [];
+  for (let start = 0; start < batch.length; ) {
+    let [end, count] = [endOfEntry(batch, start), 1];
+    for (; end < batch.length && endOfEntry(batch, end) - start <= bytesMax; count++) end = endOfEntry(batch, end);
+    pieces.push({ data: batch.subarray(start, end), count });
+    start = end;
+  }
+  return pieces;
 }
 
 /**

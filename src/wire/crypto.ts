@@ -8,7 +8,7 @@ import {
 } from 'node:crypto';
 import type { Cipher } from '../kernels/contract.ts';
 import { assert } from '../util/assert.ts';
-import { COPIED_BYTES_MAX } from '../util/bytes.ts';
+import { COPIED_BYTES_MAX, concatBytes, totalLength } from '../util/bytes.ts';
 import { inPieces, type SlicedTask } from '../util/sliced-task.ts';
 import { REJECT } from './constants.ts';
 
@@ -111,6 +111,20 @@ export function encryptInto(
   box.set(plain, NONCE_BYTES);
   cipherOf(key).seal(box, aad);
   return at + 1 + box.length;
+}
+
+/** Like encryptInto() with version 1, for a message in pieces. */
+export function encryptPiecesInto(
+  out: Uint8Array,
+  at: number,
+  key: Uint8Array,
+  nonces: NonceSource,
+  pieces: readonly Uint8Array[],
+  aad: Uint8Array,
+): void {
+  const box = beginEnvelope(out, at, 1, nonces, totalLength(pieces));
+  concatBytes(pieces, box.subarray(NONCE_BYTES));
+  cipherOf(key).seal(box, aad);
 }
 
 /** Like encryptInto(), for a message that may be too long for one turn. */

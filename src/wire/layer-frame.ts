@@ -18,7 +18,7 @@ type Options = Pick<SealOptions, 'compression' | 'compress' | 'decompress'>;
 let scratch: Uint8Array | undefined;
 
 /** False when the message is too long for a link, or for compression in one turn. */
-export function fitsLink({ length }: Uint8Array, isDense: boolean): boolean {
+export function fitsLink(length: number, isDense: boolean): boolean {
   return length <= (isDense ? LAYER_FRAME_BYTES_MAX : LARGE_BYTES);
 }
 

@@ -1,7 +1,8 @@
 import { RECORD_DATA_BYTES } from '../calls/link-port.ts';
-import { bytesOf, concatBytes, textOf, toHex } from '../util/bytes.ts';
+import { bytesOf, concatBytes, textOf, toHex, totalLength } from '../util/bytes.ts';
+import { SpareBuffer } from '../util/spare-buffer.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
-import { decrypt, encryptedBytes, encryptInto, hmac, NONCE_BYTES, type NonceSource } from './crypto.ts';
+import { decrypt, encryptedBytes, encryptPiecesInto, hmac, NONCE_BYTES, type NonceSource } from './crypto.ts';
 import type { Keyring } from './keyring.ts';
 
 /**
@@ -39,6 +40,10 @@ const BODY_BYTES_MAX = encryptedBytes(1, RECORD_DATA_BYTES);
 
 export const RECORD_FLAG = { encrypted: 1, wantsReceipt: 2, receipt: 4 } as const;
 const FLAGS_MAX = 7;
+
+/** All links of a thread share them: for a record that is written, and for one that arrives in several chunks. */
+const outgoing = new SpareBuffer();
+const incoming = new SpareBuffer();
 
 export const SESSION_KEY_BYTES = 32;
 
@@ -115,20 +120,26 @@ export class RecordWriter {
     this.#head = new DataView(this.#aad.buffer);
   }
 
-  write({ flags, credit, data }: LinkRecord): Uint8Array {
+  write(flags: number, credit: number, pieces: readonly Uint8Array[]): Uint8Array {
     const { keyring, verifyOutgoing, nonces } = this.#keys;
     const key = verifyOutgoing ? keyring?.primary : undefined;
-    const length = key ? encryptedBytes(1, data.length) : data.length;
-    const out = new Uint8Array(HEAD_BYTES + length);
+    const dataBytes = totalLength(pieces);
+    const length = key ? encryptedBytes(1, dataBytes) : dataBytes;
+    const out = outgoing.take(HEAD_BYTES + length);
     const head = this.#head;
     head.setUint8(0, key ? flags | RECORD_FLAG.encrypted : flags);
     head.setUint32(1, length);
     head.setFloat64(5, this.#sequence++);
     head.setUint32(13, credit);
     out.set(this.#aad.subarray(0, HEAD_BYTES));
-    if (key) encryptInto(out, HEAD_BYTES, key, 1, nonces, data, this.#aad);
-    else out.set(data, HEAD_BYTES);
+    if (key) encryptPiecesInto(out, HEAD_BYTES, key, nonces, pieces, this.#aad);
+    else concatBytes(pieces, out.subarray(HEAD_BYTES));
     return out;
+  }
+
+  /** The system has copied this record, so its memory can hold another one. */
+  recycle(record: Uint8Array): void {
+    outgoing.giveBack(record);
   }
 }
 
@@ -166,7 +177,7 @@ export class RecordReader {
       if (at === chunk.length && missing > 0) break;
       const piece = chunk.subarray(at, at + missing);
       at += piece.length;
-      if (!isHeader && piece.length < missing) this.#body ??= new Uint8Array(this.#bodyBytes);
+      if (!isHeader && piece.length < missing) this.#body ??= incoming.take(this.#bodyBytes);
       (isHeader ? this.#aad : this.#body)?.set(piece, this.#filled);
       this.#filled += piece.length;
       if (piece.length < missing) break;
@@ -199,9 +210,9 @@ export class RecordReader {
     const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
     if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;
     const credit = this.#head.getUint32(13);
-    if (!isEncrypted) return { flags, credit, data: body === piece ? new Uint8Array(piece) : body };
     // The version of an envelope is not authenticated, and version 0 would remove bytes as padding.
-    const data = body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
+    const data = !isEncrypted ? new Uint8Array(body) : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
+    if (body !== piece) incoming.giveBack(body);
     return typeof data === 'object' ? { flags, credit, data } : REJECT.decryptFailed;
   }
 }

@@ -5,7 +5,7 @@ import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from '../../src/cal
 import { SERVICE } from '../../src/calls/request.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/simulation.ts';
 import type { StreamConnection } from '../../src/transport/stream-connection.ts';
-import { textOf } from '../../src/util/bytes.ts';
+import { concatBytes, textOf, totalLength } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
@@ -60,7 +60,7 @@ function openLink(sim: Simulation) {
   );
   const keys = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, nonces: systemNonces() };
   const writer = new RecordWriter(keys, nonce, stream.written[0] as Uint8Array);
-  return { stream, write: (data: Uint8Array, flags = 0) => stream.feed(writer.write({ flags, credit: 0, data })) };
+  return { stream, write: (data: Uint8Array, flags = 0) => stream.feed(writer.write(flags, 0, [data])) };
 }
 
 describe('questions and messages on a link', () => {
@@ -229,7 +229,7 @@ describe('bad input on a link', () => {
     'it sent more than is allowed': ({ write }) => {
       const frames = new FrameWriter();
       frames.add({ kind: FRAME.request, service: 0, id: 1, body: new Uint8Array(2 * WINDOW_BYTES) });
-      while (frames.bytes > 0) write(frames.take(RECORD_DATA_BYTES));
+      while (frames.bytes > 0) write(concatBytes(frames.take(RECORD_DATA_BYTES)));
     },
     'it does not read': ({ stream, write }) => {
       while (!stream.isDestroyed && stream.written.length < 1e6) write(new Uint8Array(0), 2);
@@ -282,7 +282,7 @@ describe('bad input on a link', () => {
       frames.add({ kind: FRAME.request, service: SERVICE.shardCalls, id, body: new Uint8Array(0) });
     calls.receive([
       { kind: 'opened', id: -1, member: 'a', address: { ip: new Uint8Array(4), port: 1 } },
-      { kind: 'data', id: -1, data: frames.take(RECORD_DATA_BYTES), credit: 0 },
+      { kind: 'data', id: -1, data: concatBytes(frames.take(RECORD_DATA_BYTES)), credit: 0 },
     ]);
     let replies = 0;
     for (; texts.length === 0 && replies < 1000; replies++) {
@@ -290,7 +290,9 @@ describe('bad input on a link', () => {
       planned.shift()?.();
     }
     expect(replies * reply.length).toBeLessThanOrEqual(INBOUND_BYTES_MAX + WINDOW_BYTES);
-    expect(commands.reduce((sum, one) => sum + (one.kind === 'write' ? one.data.length : 0), 0)).toBe(WINDOW_BYTES);
+    expect(commands.reduce((sum, one) => sum + (one.kind === 'write' ? totalLength(one.pieces) : 0), 0)).toBe(
+      WINDOW_BYTES,
+    );
     expect(commands.at(-1)).toEqual({ kind: 'close', id: -1 });
     expect(texts).toEqual([expect.stringContaining('unread replies take too much memory')]);
   });

@@ -45,7 +45,7 @@ function mutate(prng: Prng, bytes: Uint8Array): Uint8Array {
 
 function recordsOf(keys: LinkKeys, datas: readonly Uint8Array[]): Uint8Array[] {
   const writer = new RecordWriter(keys, OURS, THEIRS);
-  return datas.map((data) => writer.write({ flags: 0, credit: 0, data }));
+  return datas.map((data) => writer.write(0, 0, [data]));
 }
 
 /** Reads in chunks of random length. */
@@ -65,8 +65,8 @@ describe('records', () => {
       `cd0000001101${'01'.repeat(12)}00016162`,
     );
     const writer = new RecordWriter(keysOf(), OURS, THEIRS);
-    writer.write({ flags: 0, credit: 0, data: new Uint8Array(0) });
-    const second = writer.write({ flags: 2, credit: 5, data: Uint8Array.of(9) });
+    writer.write(0, 0, []);
+    const second = writer.write(2, 5, [Uint8Array.of(9)]);
     expect(toHex(second)).toBe('02000000013ff00000000000000000000509');
   });
 
@@ -116,7 +116,8 @@ describe('frames', () => {
     const [writer, reader] = [new FrameWriter(), new FrameReader()];
     const got: Frame[] = [];
     for (const frame of frames) writer.add(frame);
-    while (writer.bytes > 0) expect(reader.push(writer.take(prng.below(2000)), (frame) => got.push(frame))).toBe(true);
+    while (writer.bytes > 0)
+      expect(reader.push(concatBytes(writer.take(prng.below(2000))), (frame) => got.push(frame))).toBe(true);
     expect(got.map(({ body, ...head }) => ({ ...head, body: toHex(body) }))).toEqual(
       frames.map(({ body, ...head }) => ({ ...head, body: toHex(body) })),
     );
@@ -163,7 +164,7 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
   ];
   const writer = new FrameWriter();
   for (const body of bodies) writer.add({ kind: FRAME.request, service: 2, id: 1, body });
-  const stream = concatBytes(recordsOf(keys, [writer.take(100), writer.take(1000)]));
+  const stream = concatBytes(recordsOf(keys, [concatBytes(writer.take(100)), concatBytes(writer.take(1000))]));
   const hello = encodeHello({ kind: LINK.program, nonce: OURS, from: 'a', to: 'b' });
   let parsed = 0;
   for (let round = 0; round < ROUNDS; round++) {

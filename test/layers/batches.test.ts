@@ -7,7 +7,7 @@ import type { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { BATCH_MESSAGES_MAX } from '../../src/wire/batch.ts';
 import { broadcast, sum } from '../helpers/simulations.ts';
-import { together } from './broadcasts.ts';
+import { noise, together } from './broadcasts.ts';
 
 const texts = (count: number, bytes = 0): string[] => Array.from({ length: count }, (_, i) => `${i}`.padEnd(bytes));
 
@@ -81,6 +81,23 @@ describe('the broadcasts of one turn', () => {
     sim.crash('n0');
     sim.run(1000);
     expect(sim.node('n1').messages()).toEqual(texts(100, 100));
+  });
+
+  it('all reach four members at 1 Mbit/s, also after many lone messages', async () => {
+    const sim = together(5, { network: { bandwidth: 125 } });
+    for (let i = 0; i < 50; i++) await sim.cluster('n0').broadcast(noise(2000));
+    const reports = await Promise.all(Array.from({ length: 500 }, () => sim.cluster('n0').broadcast(noise(2000))));
+    expect(reports.filter(({ delivered }) => delivered !== 4)).toEqual([]);
+  });
+
+  it('form long batches on a fast network', async () => {
+    const sim = together(2);
+    const burst = () => Promise.all(texts(500, 2000).map((text) => sim.cluster('n0').broadcast(text)));
+    await burst();
+    const before = sim.node('n1').engine.stats.layerMessagesReceived;
+    await burst();
+    expect(sim.node('n1').engine.stats.layerMessagesReceived - before).toBe(1 + 4);
+    expect(sim.node('n1').messages().slice(-500)).toEqual(texts(500, 2000));
   });
 
   it('reach a member that refuses streams', async () => {

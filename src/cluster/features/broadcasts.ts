@@ -1,7 +1,14 @@
+import { PACKET_BYTES_MAX } from '../../layers/broadcast/message.ts';
 import { encodeFrame } from '../../layers/topics/frame.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
-import { BATCH_BYTES_MAX, BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, writeEntry } from '../../wire/batch.ts';
+import {
+  BATCH_BYTES_MAX,
+  BATCH_ENTRY_BYTES,
+  BATCH_MESSAGES_MAX,
+  SHORT_BATCH_BYTES_MAX,
+  writeEntry,
+} from '../../wire/batch.ts';
 import { type BroadcastMode, type BroadcastOptions, broadcastOptions, type Delivery } from '../bridge/delivery.ts';
 import { dataArgument, topicArgument } from '../input/arguments.ts';
 
@@ -16,6 +23,7 @@ interface Batch {
   readonly settle: (results: Promise<Results>) => void;
   count: number;
   end: number;
+  bytesMax: number;
 }
 
 /**
@@ -46,8 +54,10 @@ export class Broadcasts {
     const data = dataArgument('data', message);
     const head = this.#headOf(topic);
     const bytes = BATCH_ENTRY_BYTES + head.length + data.length;
-    if (this.#batch && !fits(this.#batch, mode, bytes)) this.flush();
-    if (!this.#hasSentInTurn || bytes > BATCH_BYTES_MAX) {
+    const bytesMax = bytes - BATCH_ENTRY_BYTES > PACKET_BYTES_MAX ? BATCH_BYTES_MAX : SHORT_BATCH_BYTES_MAX;
+    const isTooLong = bytes > SHORT_BATCH_BYTES_MAX;
+    if (this.#batch && (isTooLong || !fits(this.#batch, mode, bytes, bytesMax))) this.flush();
+    if (!this.#hasSentInTurn || isTooLong) {
       this.#planEndOfTurn();
       return this.#send(concatBytes([head, data]), mode) as Promise<Delivery>;
     }
@@ -55,6 +65,7 @@ export class Broadcasts {
     this.#batch ??= this.#open(mode);
     const batch = this.#batch;
     const index = batch.count++;
+    batch.bytesMax = Math.min(batch.bytesMax, bytesMax);
     batch.end = writeEntry(this.#buffer, batch.end, head, data);
     return batch.results.then((results) => (Array.isArray(results) ? (results[index] as Delivery) : results));
   }
@@ -74,7 +85,7 @@ export class Broadcasts {
     const results = new Promise<Results>((resolve) => {
       settle = resolve;
     });
-    return { mode, results: this.#clock.during(results), settle, count: 0, end: 0 };
+    return { mode, results: this.#clock.during(results), settle, count: 0, end: 0, bytesMax: BATCH_BYTES_MAX };
   }
 
   #planEndOfTurn(): void {
@@ -95,8 +106,9 @@ export class Broadcasts {
   }
 }
 
-function fits({ mode, count, end }: Batch, next: BroadcastMode, bytes: number): boolean {
+function fits(batch: Batch, next: BroadcastMode, bytes: number, bytesMax: number): boolean {
+  const { mode, count, end } = batch;
   const isSame =
     mode.wantsReport === next.wantsReport && mode.isOrdered === next.isOrdered && mode.hasTopic === next.hasTopic;
-  return isSame && count < BATCH_MESSAGES_MAX && end + bytes <= BATCH_BYTES_MAX;
+  return isSame && count < BATCH_MESSAGES_MAX && end + bytes <= Math.min(batch.bytesMax, bytesMax);
 }

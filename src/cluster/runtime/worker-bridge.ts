@@ -18,7 +18,7 @@ import type {
   WireError,
 } from '../bridge/bridge.ts';
 import type { RuntimeEvent } from '../bridge/change-log.ts';
-import { packRecord, unpackRecord } from '../bridge/link-records.ts';
+import { packRecord, unpackArrival, withJoinedPieces } from '../bridge/link-records.ts';
 import { RECEIPTS_BYTES, Receipts } from '../bridge/receipts.ts';
 import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
@@ -103,7 +103,10 @@ export class WorkerBridge implements Bridge {
       let bridge: WorkerBridge | undefined;
       const links = programLinks(
         (member) => bridge?.member(member)?.stalled === true,
-        (commands) => worker.postMessage((packRecord(commands) ?? { kind: 'peerLinks', commands }) satisfies ToWorker),
+        (commands) =>
+          worker.postMessage(
+            (packRecord(commands) ?? { kind: 'peerLinks', commands: withJoinedPieces(commands) }) satisfies ToWorker,
+          ),
         (events) => sink.peerLinks(events),
       );
       const abort = (): void => {
@@ -119,7 +122,7 @@ export class WorkerBridge implements Bridge {
       };
       worker.on('message', (message: FromWorker) => {
         if (typeof message === 'number') report(message);
-        else if (!('kind' in message)) sink.peerLinks([unpackRecord('data', message)]);
+        else if (!('kind' in message)) sink.peerLinks([unpackArrival(message)]);
         else if (message.kind === 'handover') links.adopt(message.link, new HandedSocket(message.fd));
         else if (message.kind === 'ready') {
           bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows, links);

@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
-import { packRecord, unpackRecord } from '../bridge/link-records.ts';
+import { packRecord, unpackWrite } from '../bridge/link-records.ts';
 import { Poster } from '../bridge/poster.ts';
 import { Receipts } from '../bridge/receipts.ts';
 import { SharedRuns } from '../bridge/shared-runs.ts';
@@ -47,7 +47,7 @@ export function runEngineThread(): void {
   port.on('message', (message: ToWorker) => {
     receipts.collect();
     if (!('kind' in message)) {
-      runtime.drivePeerLinks([unpackRecord('write', message)]);
+      runtime.drivePeerLinks([unpackWrite(message)]);
       return;
     }
     if (message.kind === 'taken') return;

@@ -92,7 +92,7 @@ export class HandedLinks {
     for (const command of commands) {
       const link = this.#links.get(command.id)?.link;
       if (!link) this.#commands.push(command);
-      else if (command.kind === 'write') link.write(command.data, command.credit, command.wantsReceipt);
+      else if (command.kind === 'write') link.write(command.pieces, command.credit, command.wantsReceipt);
       else link.close();
     }
     this.#flush();

@@ -1,6 +1,6 @@
 import { NO_BYTES } from '../../calls/frames.ts';
 import { LINKS_MAX } from '../../calls/link-port.ts';
-import { SERVICE } from '../../calls/request.ts';
+import { type Outcome, SERVICE } from '../../calls/request.ts';
 import type { LinkMessage, StreamRequest } from '../../protocol/base/types.ts';
 import { type Address, sameEndpoint } from '../../util/address.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
@@ -49,17 +49,18 @@ export class LayerLinks {
     this.#ends?.stop();
   }
 
-  #sendOnLink(request: StreamRequest, { member, frame }: LinkMessage): void {
+  #sendOnLink(request: StreamRequest, { member, frame, tail }: LinkMessage): void {
     const streams = this.#streams;
     const { engine, turn, world } = streams;
-    const sent = this.#open().calls.request(member, SERVICE.messages, frame(), (outcome) => {
+    const done = (outcome: Outcome): void => {
       cancel();
       if (streams.isStopped) return;
       if (outcome instanceof Uint8Array) turn((atMs) => engine.handleStreamReply(atMs, request.id, NO_BYTES));
       // A message that the link has taken may have arrived, so it is not repeated.
       else if (outcome.isSent) turn((atMs) => engine.handleStreamFailure(atMs, request.id, outcome.why));
       else new OpenedStream(request, streams);
-    });
+    };
+    const sent = this.#open().calls.request(member, SERVICE.messages, frame(), done, tail);
     let cancel = world.after(LINK_WAIT_MS, () => {
       if (sent.id === 0) sent.cancel('the link is not ready');
       else cancel = world.after(Math.max(0, request.deadlineMs - world.now()), () => sent.cancel('timed out'));

@@ -1,6 +1,6 @@
 import { type LinkEvent, WINDOW_BYTES } from '../../calls/link-port.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
-import { concatBytes } from '../../util/bytes.ts';
+import { concatBytes, totalLength } from '../../util/bytes.ts';
 import { REJECT } from '../../wire/constants.ts';
 import { NONCE_BYTES } from '../../wire/crypto.ts';
 import {
@@ -64,7 +64,7 @@ export interface PeerLinkPort {
 }
 
 export type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
-export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'persist' | 'destroy'>;
+export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'persist' | 'destroy'>;
 
 /**
  * One link after its hello: handshake, records, keepalive and the window. It is open when the first record of
@@ -137,15 +137,15 @@ export class PeerLink {
     this.#fail(error ? whyFailed(error) : 'it closed the link', false);
   }
 
-  write(data: Uint8Array, credit: number, wantsReceipt: boolean): void {
+  write(pieces: readonly Uint8Array[], credit: number, wantsReceipt: boolean): void {
     this.#untakenBytes -= credit;
-    this.#send({ flags: wantsReceipt ? RECORD_FLAG.wantsReceipt : 0, credit, data });
+    this.#send(wantsReceipt ? RECORD_FLAG.wantsReceipt : 0, credit, pieces);
   }
 
   tick(): void {
     if (this.#silentTicks >= KEEPALIVE_TICKS && this.#isOpen && this.#port.session?.isStalled()) this.#silentTicks = 0;
     if (++this.#silentTicks > this.#port.silentTicksMax) this.#fail('nothing has arrived for too long', false);
-    else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send({ flags: 0, credit: 0, data: NO_BYTES });
+    else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send(0, 0, []);
   }
 
   /** Closes without an event. */
@@ -170,7 +170,7 @@ export class PeerLink {
       const sendKey = sessionKeyOf(this.#port.keys, this.#nonce, theirs);
       this.#session = { theirNonce: theirs, sendKey, receiveKey: NO_BYTES };
     }
-    this.#send({ flags: 0, credit: 0, data: this.#session?.sendKey ?? NO_BYTES });
+    this.#send(0, 0, this.#session ? [this.#session.sendKey] : []);
   }
 
   #take(bytes: Uint8Array): void {
@@ -214,26 +214,26 @@ export class PeerLink {
     if (data.length > 0 || credit > 0) this.#port.emit({ kind: 'data', id, data, credit });
     if (flags & RECORD_FLAG.receipt) this.#port.emit({ kind: 'receipt', id });
     if (!(flags & RECORD_FLAG.wantsReceipt)) return;
-    if (data.length > 0 || this.#port.mayConfirm())
-      this.#send({ flags: RECORD_FLAG.receipt, credit: 0, data: NO_BYTES });
+    if (data.length > 0 || this.#port.mayConfirm()) this.#send(RECORD_FLAG.receipt, 0, []);
     else this.#fail('it was declared dead', false);
   };
 
-  #send(record: LinkRecord): void {
+  #send(flags: number, credit: number, pieces: readonly Uint8Array[]): void {
     if (this.#isClosed || !this.#writer) return;
-    const cost = record.data.length + RECORD_COST_BYTES;
+    const cost = totalLength(pieces) + RECORD_COST_BYTES;
     this.#unsentBytes += cost;
     if (this.#unsentBytes > UNSENT_BYTES_MAX) {
       this.#port.reject(REJECT.oversized);
       this.#fail('it does not read', true);
       return;
     }
-    const bytes = this.#writer.write(record);
+    const bytes = this.#writer.write(flags, credit, pieces);
     this.#idleTicks = 0;
     this.#port.count(bytes.length, 0);
     this.#connection.write(bytes, () => {
       this.#unsentBytes -= cost;
     });
+    if (this.#connection.isFlushed) this.#writer.recycle(bytes);
   }
 
   #refuse(code: number): void {

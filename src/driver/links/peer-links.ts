@@ -62,7 +62,7 @@ export class PeerLinks {
     if (this.#isStopped) return;
     for (const command of commands) {
       const { id } = command;
-      if (command.kind === 'write') this.#links.get(id)?.write(command.data, command.credit, command.wantsReceipt);
+      if (command.kind === 'write') this.#links.get(id)?.write(command.pieces, command.credit, command.wantsReceipt);
       else if (command.kind === 'open') this.#open(id, command.member, command.isForRequests);
       else if (command.kind === 'count') this.#count(command);
       else if (this.#handed.has(id)) this.#forget(id);

@@ -1,5 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { countEntries, entriesOf } from '../../wire/batch.ts';
+import { countEntries, cutBatch, entriesOf } from '../../wire/batch.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
@@ -59,7 +59,7 @@ export interface TreeAskRequest extends TreeRequest {
 }
 
 export interface BroadcastCommands {
-  /** A batch whose messages had to travel one by one has a result for each. */
+  /** A batch that had to be cut has a result for each message. */
   send: { args: BroadcastRequest; answer: BroadcastResult | BroadcastResult[] | undefined };
   ask: { args: TreeAskRequest; answer: Tally };
   agreement: { args: { readonly timeoutMs: number }; answer: Agreement };
@@ -74,7 +74,7 @@ export interface BroadcastCommands {
 export const broadcast: LayerKind<ProgramQueue | undefined> = {
   id: 5,
   name: 'broadcast',
-  limits: { bodyBytes: 70_000, perSecond: 20_000, answers: 256, ackBytes: DIGEST_BYTES_MAX, takesStrangers: true },
+  limits: { bodyBytes: 260_000, perSecond: 20_000, answers: 256, ackBytes: DIGEST_BYTES_MAX, takesStrangers: true },
   create: (port, queue) => new Broadcast(port, queue),
 };
 
@@ -152,18 +152,22 @@ export class Broadcast implements Layer {
   }
 
   #sendBatch(request: BroadcastRequest, answer: (result: BroadcastCommands['send']['answer'] | Error) => void): void {
-    const count = countEntries(request.data);
-    if (count === 0) answer(new Error('the batch is malformed'));
-    else if (this.#port.allReadBatches(false)) this.#post(request, count, answer);
-    else {
-      const results: BroadcastResult[] = [];
-      let left = count;
-      for (const [index, data] of entriesOf(request.data).entries())
-        this.#post({ ...request, data }, 0, (result) => {
-          if (result) results[index] = result;
-          if (--left === 0) answer(result && results);
-        });
+    if (countEntries(request.data) === 0) {
+      answer(new Error('the batch is malformed'));
+      return;
     }
+    const pieces = this.#port.allReadBatches(false)
+      ? cutBatch(request.data, this.#outgoing.batchBytesMax)
+      : entriesOf(request.data).map((data) => ({ data, count: 0 }));
+    const results: (BroadcastResult | undefined)[] = [];
+    let left = pieces.length;
+    const forEachMessage = (): BroadcastResult[] =>
+      pieces.flatMap(({ count }, i) => new Array<BroadcastResult>(count || 1).fill(results[i] as BroadcastResult));
+    for (const [i, { data, count }] of pieces.entries())
+      this.#post({ ...request, data }, count, (result) => {
+        results[i] = result;
+        if (--left === 0) answer(result && pieces.length > 1 ? forEachMessage() : result);
+      });
   }
 
   #send(request: BroadcastRequest, answer: (result: BroadcastResult | Error | undefined) => void): void {

@@ -34,6 +34,8 @@ export const PACKET_BYTES_MAX = 1200;
 export const REPORT_MS = 8000;
 /** Maximum number of silent members that a message lists, so that the receiver need not detect them itself. */
 export const AVOIDED_MAX = 8;
+/** Longest data that is not a batch: a part with its header, and some room. */
+const DATA_BYTES_MAX = 70_000;
 /** Bytes of these names. */
 const NAMES_BYTES_MAX = 1024;
 /** A longer wait is not believed, ms. */
@@ -108,8 +110,9 @@ interface Report extends Tally {
   readonly attempt: number;
 }
 
-export function encodeMessage(message: Omit<TreeMessage, 'kind'>): Uint8Array {
-  const { id, level, attempt, waitMs, timeMs, avoided, place, data } = message;
+/** The data comes last. So with an empty `data` this is what precedes the message's own. */
+export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message.data): Uint8Array {
+  const { id, level, attempt, waitMs, timeMs, avoided, place } = message;
   const origin = bytesOf(message.origin);
   const length = FIELDS_BYTES + 4 * avoided.length + (place ? PLACE_BYTES : 0) + 2 + origin.length + data.length;
   const out = begin(length, KIND.message, id, level, attempt);
@@ -170,8 +173,9 @@ function parseMessage(input: ByteReader, header: Header): TreeMessage | undefine
     origin: input.text(),
     data: input.rest(),
   };
-  const isBadBatch = message.isBatch && (message.isRequest || message.isPart || countEntries(message.data) === 0);
-  return input.ok && !isBadBatch ? message : undefined;
+  const { isBatch, isRequest, isPart, data } = message;
+  const isValid = isBatch ? !isRequest && !isPart && countEntries(data) > 0 : data.length <= DATA_BYTES_MAX;
+  return input.ok && isValid ? message : undefined;
 }
 
 function parseReport(input: ByteReader, header: Header): Report | undefined {

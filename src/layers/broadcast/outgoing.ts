@@ -71,6 +71,11 @@ export class Outgoing {
     return this.#packetWindow.size;
   }
 
+  /** A batch may be as long as a part, and longer only when the network has shown that it is fast. */
+  get batchBytesMax(): number {
+    return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
+  }
+
   get hasWaiting(): boolean {
     return this.#byPacket.size + this.#byStream.size > 0;
   }
@@ -124,7 +129,7 @@ export class Outgoing {
   }
 
   #enqueue(parcel: Parcel): void {
-    if (parcel.length > PART_BYTES) {
+    if (!parcel.isBatch && parcel.length > PART_BYTES) {
       this.#byStream.push(this.#upload(parcel));
       return;
     }

@@ -1,4 +1,4 @@
-import { BATCH_BYTES_MAX, BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, writeEntry } from '../../wire/batch.ts';
+import { BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, SHORT_BATCH_BYTES_MAX, writeEntry } from '../../wire/batch.ts';
 import type { Tally } from './tally.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -20,7 +20,7 @@ export class Parcel {
   readonly wantsReport: boolean;
   readonly isOrdered: boolean;
   /** Its length may grow up to this. */
-  bytesMax = BATCH_BYTES_MAX;
+  bytesMax = SHORT_BATCH_BYTES_MAX;
   isStarted = false;
   readonly #posts: Post[];
   /** Of all posts, in the form of a batch. */

@@ -1,5 +1,5 @@
 import type { LayerPort, MemberRef, Places } from '../../protocol/layer.ts';
-import { entriesOf, entryIdOf } from '../../wire/batch.ts';
+import { entriesOf, entryIdOf, SHORT_BATCH_BYTES_MAX } from '../../wire/batch.ts';
 import { isPlausible } from './combine.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf, siblings } from './interval.ts';
 import {
@@ -52,6 +52,7 @@ const LATE_MS_MAX = 1000;
 const PLAIN_BYTES_MAX = 1384;
 /** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */
 const ASKERS_MAX = 64;
+const NO_BYTES = new Uint8Array(0);
 
 /** Somebody who wants a report about our interval of this level. */
 interface Asker {
@@ -363,10 +364,10 @@ export class Relay {
     if (asked.isStreaming) return;
     const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
-    const body = encodeMessage({ ...this.#message, level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided });
+    const message = { ...this.#message, level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
     // Short messages must not depend on TCP because they were sent in a batch.
-    if (!this.isLong || (this.#message.isBatch && asked.hasStreamFailed)) {
-      port.send(to, body, { isDense: true });
+    if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
+      port.send(to, encodeMessage(message), { isDense: true });
       return;
     }
     asked.isStreaming = true;
@@ -376,7 +377,7 @@ export class Relay {
       // If its ack is lost, a request is cheaper than the message.
       if (problem === undefined) asked.isWorking = true;
     };
-    port.send(to, body, { isReliable: true, isDense: true, done });
+    port.send(to, encodeMessage(message, NO_BYTES), { isReliable: true, isDense: true, tail: message.data, done });
   }
 
   /**

@@ -90,6 +90,10 @@ export class StreamWindow {
   #bytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
 
+  get limit(): number {
+    return this.#limit;
+  }
+
   hasCapacity(): boolean {
     return this.#bytes < this.#limit;
   }
@@ -98,9 +102,11 @@ export class StreamWindow {
     const bytes = Math.max(MESSAGE_BYTES_MIN, length);
     this.#bytes += bytes;
     return (nowMs, isClean) => {
+      // A window that is hardly used says nothing about the network.
+      const isUsed = 2 * this.#bytes >= this.#limit;
       this.#bytes -= bytes;
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
-      if (tookMs < FAST_MS) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
+      if (tookMs < FAST_MS && isUsed) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
       // What was sent before the last reduction says nothing about the present window.
       else if (tookMs > SLOW_MS && sinceMs >= this.#shrunkMs) {
         this.#limit = Math.max(MESSAGE_BYTES_MIN, this.#limit / 2);

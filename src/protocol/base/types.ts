@@ -123,6 +123,8 @@ export interface StreamRequest {
 export interface LinkMessage {
   readonly member: string;
   frame(): Uint8Array;
+  /** The rest of the frame. */
+  readonly tail: Uint8Array | undefined;
 }
 
 /** The error for handleStreamFailure() when the other host has refused the connection. */

@@ -144,9 +144,16 @@ export class Layers {
 
   /**
    * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the
-   * sender, -1 when it is no member.
+   * sender, -1 when it is no member. `isKeepable`: nobody changes the message, and it fills most of its memory.
    */
-  receive(nowMs: number, from: number, message: Uint8Array, isReliable: boolean, address?: Address): void {
+  receive(
+    nowMs: number,
+    from: number,
+    message: Uint8Array,
+    isReliable: boolean,
+    address?: Address,
+    isKeepable = false,
+  ): void {
     const { stats } = this.#context;
     const id = message[0] ?? STATE_BIT;
     const running = this.#byId[id & ~STATE_BIT];
@@ -163,7 +170,7 @@ export class Layers {
     const member =
       from >= 0 ? this.#refs.at(from) : new UnverifiedMember(address ?? NOWHERE, address ? message.length : 0);
     if (from >= 0) running.heard.add(member);
-    const body = keepable(message.subarray(1));
+    const body = isKeepable ? message.subarray(1) : keepable(message.subarray(1));
     running.answersLeft = running.kind.limits.answers;
     this.#passTo(nowMs, running, member, (layer) => {
       if ((id & STATE_BIT) === 0) layer.receive?.(nowMs, member, body, isReliable);

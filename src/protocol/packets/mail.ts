@@ -1,5 +1,5 @@
 import type { Address } from '../../util/address.ts';
-import { concatBytes } from '../../util/bytes.ts';
+import { concatBytes, totalLength } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, START_BIT } from '../../wire/constants.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
@@ -50,7 +50,7 @@ export class Mail {
         `payload: expected at most ${limit - wrapping} bytes ${how}, got ${payload.length - wrapping}`,
       );
     }
-    if (isReliable) this.#stream(nowMs, type, to, slot, payload, options.isDense === true, done);
+    if (isReliable) this.#stream(nowMs, type, to, slot, payload, options);
     else {
       this.#packet(type, to, slot, payload, options.isBare);
       done(undefined);
@@ -100,16 +100,17 @@ export class Mail {
     to: Address,
     slot: number,
     payload: Uint8Array,
-    isDense: boolean,
-    done: (problem: string | undefined) => void,
+    { isDense = false, tail, done }: MailOptions,
   ): void {
     const { config, self } = this.#context;
     const from = config.extensions ? self.name : undefined;
     const encode = (): Uint8Array => {
       const header = new Uint8Array(32 + (from?.length ?? 0));
-      return concatBytes([header.subarray(0, encodeUserHeader(header, 0, payload.length, from, type)), payload]);
+      const body = tail ? [payload, tail] : [payload];
+      return concatBytes([header.subarray(0, encodeUserHeader(header, 0, totalLength(body), from, type)), ...body]);
     };
-    const link = type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, isDense) : undefined;
+    const link =
+      type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, tail, isDense) : undefined;
     // The caller may reuse a payload, but a layer's message is a copy already.
     const message = link ? undefined : encode();
     this.#streams.start({
@@ -119,7 +120,7 @@ export class Mail {
       deadlineMs: nowMs + config.tcpTimeoutMs,
       link,
       message: () => message ?? encode(),
-      finish: (_, reply, error) => done(reply === undefined ? error : undefined),
+      finish: (_, reply, error) => done?.(reply === undefined ? error : undefined),
     });
   }
 }

@@ -112,12 +112,22 @@ export class Streams {
   }
 
   /** The form of a layer's message for a link to this member; undefined when no link can carry it. */
-  linkMessage(slot: number, message: Uint8Array, isDense: boolean): LinkMessage | undefined {
+  linkMessage(
+    slot: number,
+    message: Uint8Array,
+    tail: Uint8Array | undefined,
+    isDense: boolean,
+  ): LinkMessage | undefined {
     const { members, self } = this.#context;
-    if ((self.layers & members.layers(slot) & MESSAGING_BIT) === 0 || !fitsLink(message, isDense)) return undefined;
+    if (
+      (self.layers & members.layers(slot) & MESSAGING_BIT) === 0 ||
+      !fitsLink(message.length + (tail?.length ?? 0), isDense)
+    )
+      return undefined;
     return {
       member: members.name(slot),
-      frame: () => (isDense ? message : packLayerFrame(message, this.#seal.options)),
+      tail,
+      frame: () => (isDense || tail ? message : packLayerFrame(message, this.#seal.options)),
     };
   }
 

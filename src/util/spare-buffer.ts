@@ -1,0 +1,20 @@
+/**
+ * One buffer that its users take and give back. V8 runs a full garbage collection after some MB of new ArrayBuffers,
+ * however short their lives are, so a stream of long messages must allocate as few as it can.
+ */
+export class SpareBuffer {
+  #spare: ArrayBufferLike | undefined;
+
+  /** Memory with any content. It is new when the buffer is taken or too short. */
+  take(length: number): Uint8Array {
+    const spare = this.#spare;
+    if (!spare || spare.byteLength < length) return new Uint8Array(length);
+    this.#spare = undefined;
+    return new Uint8Array(spare, 0, length);
+  }
+
+  /** `bytes` came from take(), and nobody uses them any more. The longest buffer is kept. */
+  giveBack({ buffer }: Uint8Array): void {
+    if (buffer.byteLength > (this.#spare?.byteLength ?? 0)) this.#spare = buffer;
+  }
+}
