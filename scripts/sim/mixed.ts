@@ -1,5 +1,5 @@
-// `make sim-mixed BASE=<commit>`: runs trials in which a third of the processes have the engine, the driver and the maps
-// of that commit. Which ones changes with each restart, as in a rolling upgrade. Exits with 1 when a seed fails.
+// `make sim-mixed BASE=<commit>`: runs trials in which a third of the processes have the engine, the driver, the maps
+// and the Cluster of that commit. Which ones changes with each restart, as in a rolling upgrade. Exits with 1 when a seed fails.
 import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { ROOT } from '../release/build.ts';
@@ -8,12 +8,12 @@ import { kindsOf, loadTrials, readSweep } from './trials.ts';
 const sweep = readSweep();
 
 /** For the simulator, replaces a module of src/ by one that chooses between its two versions, `Ours` and `Theirs`. */
-function choosing(file: string, name: string, body: string): Plugin {
+function choosing(file: string, name: string, body: string, form: 'class' | 'function' = 'class'): Plugin {
   const from = (tree: string): string => JSON.stringify(join(tree, 'src', file));
   const contents = `
     import { ${name} as Ours } from ${from(ROOT)};
     import { ${name} as Theirs } from ${from(sweep.base)};
-    export class ${name} { ${body} }`;
+    export ${form === 'class' ? `class ${name} { ${body} }` : `const ${name} = ${body};`}`;
   return {
     name,
     setup(plugin) {
@@ -49,6 +49,16 @@ const trials = await loadTrials(ROOT, [
     'cluster/members/shared-table.ts',
     'SharedTableReader',
     'static of(kernels) { return (kernels.isOld ? Theirs : Ours).of(kernels); }',
+  ),
+  choosing(
+    'sim/node/sim-bridge.ts',
+    'openCluster',
+    `(node, ...args) => {
+       const cluster = (node.engine.isOld ? Theirs : Ours)(node, ...args);
+       cluster[Symbol.for('hearsay.crash')] ??= () => {};
+       return cluster;
+     }`,
+    'function',
   ),
   choosing(
     'sim/node/sim-maps.ts',
