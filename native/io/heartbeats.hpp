@@ -42,6 +42,7 @@ class Heartbeats {
       const Outcome outcome = finish(row, now_ms, datagram, is_next ? intake : nullptr, false);
       if (outcome == Outcome::passed_on) {
         *waiting_end++ = row;
+        if (intake != nullptr) append_content(descriptor, ring, intake->content_of(datagram.bytes));
         continue;
       }
       *descriptor.bytes(flags) |= outcome == Outcome::has_news ? flag_taken | flag_news : flag_taken;
@@ -97,6 +98,16 @@ class Heartbeats {
     return {{descriptor.bytes(udp_descriptor::peer_ip), ip_length},
             descriptor.get<uint16_t>(udp_descriptor::peer_port),
             offset + length > memory.size() ? std::span<uint8_t>{} : memory.subspan(offset, length)};
+  }
+
+  /// Puts the decrypted content behind its datagram, so that the engine need not decrypt it again.
+  static void append_content(UdpDescriptor descriptor, std::span<uint8_t> ring, std::span<const uint8_t> content) {
+    using namespace udp_descriptor;
+    const size_t end = size_t{descriptor.get<uint32_t>(offset)} + descriptor.get<uint32_t>(length);
+    if (content.empty() || end + content.size() > ring.size()) return;
+    std::ranges::copy(content, ring.data() + end);
+    descriptor.set<uint32_t>(result, static_cast<uint32_t>(content.size()));
+    *descriptor.bytes(flags) |= flag_opened;
   }
 
   Outcome finish(uint32_t row, double now_ms, const kernels::Datagram& got, Intake* intake, bool pings_only) {

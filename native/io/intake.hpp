@@ -1,6 +1,7 @@
 // Finishes the usual datagram without JavaScript: opens it, and renews a heartbeat, answers a plain ping, or has
 // the member table absorb updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
-// finished here goes there unchanged, and is rejected and counted there. No Node-API. Linux only.
+// finished here goes there, with its content if it was decrypted, and is rejected and counted there.
+// No Node-API. Linux only.
 #pragma once
 
 #include <algorithm>
@@ -48,6 +49,7 @@ class Intake {
   /// answered only with `nonces`, which must live as long as the cipher.
   void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label,
                 std::span<uint8_t> nonces) {
+    opened_.clear();
     nonces_ = nonces;
     cipher_ = cipher;
     header_.assign(header.begin(), header.end());
@@ -57,6 +59,12 @@ class Intake {
 
   /// Nothing is finished until the next use_seal().
   void forget_seal() { is_sealed_as_known_ = false; }
+
+  /// The content of this datagram, if it is the last one that was decrypted. Else empty.
+  std::span<const uint8_t> content_of(std::span<const uint8_t> bytes) const {
+    if (!is_sealed_as_known_ || opened_.empty() || !std::ranges::equal(bytes, opened_)) return {};
+    return {arena_ + kInbox, bytes.size() - header_.size() - kEnvelopeBytes};
+  }
 
   /// `send` gets the answer to a ping. With `pings_only` it merges nothing.
   template <typename Send>
@@ -107,6 +115,9 @@ class Intake {
         !std::ranges::equal(bytes.first(header_.size()), header_)) {
       return {};
     }
+    // The socket peeks at a datagram before it receives it.
+    if (const auto known = content_of(bytes); !known.empty()) return known;
+    opened_.clear();
     const auto rest = bytes.subspan(header_.size());
     if (cipher_ == nullptr) {
       std::ranges::copy(rest, arena_ + kInbox);
@@ -114,7 +125,9 @@ class Intake {
     }
     if (rest.size() < kEnvelopeBytes || rest[0] != kUnpaddedVersion) return {};
     const std::span<uint8_t> plain{arena_ + kInbox, rest.size() - kEnvelopeBytes};
-    return cipher_->open(rest.subspan(1), label_, plain) ? plain : std::span<uint8_t>{};
+    if (!cipher_->open(rest.subspan(1), label_, plain)) return {};
+    opened_.assign(bytes.begin(), bytes.end());
+    return plain;
   }
 
   /// The datagram of an ack that begins with these bytes; empty when we do not answer.
@@ -147,6 +160,8 @@ class Intake {
   std::vector<uint8_t> label_;
   std::span<uint8_t> nonces_;
   std::vector<uint8_t> ack_;
+  /// The datagram whose content is in the codec's inbox.
+  std::vector<uint8_t> opened_;
   bool is_sealed_as_known_ = false;
   alignas(8) uint8_t arena_[kInbox + 2 * kBytesMax] = {};
   kernels::RecordView records_;

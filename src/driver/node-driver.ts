@@ -86,11 +86,12 @@ export class NodeDriver {
 
   /**
    * Collects a datagram for handlePackets(). Engines that share a codec must take turns: call no other one in
-   * between.
+   * between. `content`: what the socket has decrypted.
    */
-  addPacket(from: Address, bytes: Uint8Array): void {
+  addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;
-    if (!this.#tended?.board.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
+    if (content) this.engine.addOpenedPacket(nowMs, from, bytes, content);
+    else if (!this.#tended?.board.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
   }
 
   /** Handles the datagrams from addPacket(). */

@@ -129,6 +129,12 @@ export class GossipEngine {
     this.#parts.inbox.add(nowMs, from, bytes);
   }
 
+  /** @internal The same for a datagram whose label and encryption the socket has removed. */
+  addOpenedPacket(nowMs: number, from: Address, bytes: Uint8Array, content: Uint8Array): void {
+    this.#advance(nowMs);
+    this.#parts.inbox.add(nowMs, from, bytes, content);
+  }
+
   /**
    * Handles the datagrams from addPacket(), and acts on those that a socket has finished itself. Returns false when
    * there is nothing to poll afterwards.

@@ -88,13 +88,16 @@ export class Inbox {
     ({ froms: this.#froms, pings: this.#pings } = arrivalsOf(parts.context.kernels.codec));
   }
 
-  /** Collects a datagram. When there is no space for it, the earlier ones are applied first. */
-  add(nowMs: number, from: Address, bytes: Uint8Array): void {
+  /**
+   * Collects a datagram, which is opened unless its `content` is given. When there is no space for it, the earlier ones
+   * are applied first.
+   */
+  add(nowMs: number, from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
     if (this.#count === codec.packetCapacity || this.#top + bytes.length > codec.inboxBytes)
       this.#hasApplied = this.flush(nowMs);
-    const plain = this.#parts.gate.accepts(from) ? this.#parts.seal.open(bytes) : undefined;
+    const plain = this.#parts.gate.accepts(from) ? (content ?? this.#parts.seal.open(bytes)) : undefined;
     const isPing = typeof plain === 'object' && plain[0] === MESSAGE.ping;
     if (isPing && this.#parts.ring.heartbeats.keeper?.renew(nowMs, from, bytes, plain)) return;
     stats.packetsReceived++;

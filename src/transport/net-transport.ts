@@ -177,8 +177,10 @@ export class NetTransport implements Transport {
 
   #newPacketSocket(bind: Address, handlers: TransportHandlers): PacketSocket {
     const forward: PacketHandlers = {
-      packet: (from, bytes) => {
-        if (!this.#heartbeats?.board.take(0, this.#heartbeats.now(), from, bytes)) handlers.packet(from, bytes);
+      packet: (from, bytes, _, content) => {
+        if (this.#heartbeats?.board.take(0, this.#heartbeats.now(), from, bytes)) return;
+        if (content && handlers.openedPacket) handlers.openedPacket(from, bytes, content);
+        else handlers.packet(from, bytes);
       },
       turn: () => handlers.turn(),
       error: (error) => handlers.error(error),

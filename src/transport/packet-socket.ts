@@ -5,9 +5,9 @@ export interface PacketHandlers {
   /**
    * A datagram has arrived. `bytes` and `localIp` are only valid during the call; `from` may be kept.
    * `localIp` is the IPv4 address to which it was sent. It is known only for batched sockets bound to
-   * 0.0.0.0.
+   * 0.0.0.0. `content` is the datagram without label and encryption, if the socket has decrypted it.
    */
-  packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined): void;
+  packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined, content?: Uint8Array): void;
   /** The socket has finished a datagram itself, and the engine at this address has to act on it. */
   news?(localIp: Uint8Array | undefined): void;
   /** Called after a batch of packet() calls. */

@@ -311,7 +311,10 @@ export class BatchedSocket implements PacketSocket {
     this.#stats.bytesReceived += length;
     const from = peerAt(bytes, view, at);
     if (from === undefined) return length;
-    this.#handlers.packet(from, bytes.subarray(offset, offset + length), localIpAt(bytes, at, flags));
+    const end = offset + length;
+    const isOpened = (flags & DESCRIPTOR_FLAG.opened) !== 0;
+    const content = isOpened ? bytes.subarray(end, end + view.getUint32(at + DESCRIPTOR.result, true)) : undefined;
+    this.#handlers.packet(from, bytes.subarray(offset, end), localIpAt(bytes, at, flags), content);
     return length;
   }
 

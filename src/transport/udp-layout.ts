@@ -17,6 +17,8 @@ export const DESCRIPTOR_FLAG = {
   taken: 4,
   /** And the engine has to act on it. */
   news: 8,
+  /** The addon has decrypted it. `result` bytes of content follow it in its slot. */
+  opened: 16,
 } as const;
 
 /** Maximum number of datagrams per receive or send call. */

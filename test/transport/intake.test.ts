@@ -18,7 +18,7 @@ import { encodeDigests } from '../../src/wire/digests.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodePing, pingSource } from '../../src/wire/messages.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
-import { aliveBytes, deadBytes, suspectBytes } from '../helpers/messages.ts';
+import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
@@ -52,9 +52,10 @@ async function setUp(key, label, members) {
   const [native, twin] = ['native', 'js'].map((backend) => makeEngine(backend, key, label));
   const counts = { sent: 0, passedOn: 0 };
   const handlers = {
-    packet: (from, bytes) => {
+    packet: (from, bytes, _, content) => {
       counts.passedOn++;
-      native.engine.addPacket(0, from, bytes);
+      if (content) native.engine.addOpenedPacket(0, from, bytes, content);
+      else native.engine.addPacket(0, from, bytes);
     },
     turn: () => native.engine.handleInbox(0) && native.drain(),
     error: (error) => expect.fail(error.message),
@@ -178,4 +179,14 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     expect(stateOf(native)).toEqual(stateOf(twin));
     expect(native.engine.pollTimeout()).toBe(twin.engine.pollTimeout());
   });
+});
+
+it.runIf(nativeUdp())('the engine does not decrypt again what the socket passes on', async () => {
+  const { native, twin, send } = await setUp(KEY, bytesOf('label'), 3);
+  const open = vi.spyOn(PacketSeal.prototype, 'open');
+  for (const text of ['one', 'two', 'two']) await send(twin.seal.seal(userBytes(text), true));
+  // Those of the twin.
+  expect(open).toHaveBeenCalledTimes(3);
+  expect(native.engine.stats.userMessagesReceived).toBe(3);
+  expect(stateOf(native)).toEqual(stateOf(twin));
 });

@@ -122,6 +122,7 @@ export class NodeRuntime {
   async start(requireJoin: boolean): Promise<RuntimeHello> {
     const handlers: TransportHandlers = {
       packet: (from, bytes) => this.#receive(from, bytes),
+      openedPacket: (from, bytes, content) => this.#driver.addPacket(from, bytes, content),
       turn: () => this.#driver.handlePackets(),
       stream: (connection) => this.#driver.accept(connection),
       isMember: (ip) => this.#engine.isMemberHost(this.#now(), ip),
