@@ -172,12 +172,12 @@ export const BUGS = [
     trial: 'chaos',
   },
   {
-    name: 'swapped-session-key',
-    what: 'a link that is handed over reads with the key of the other direction',
-    file: 'src/driver/links/peer-link.ts',
-    from: 'new RecordReader(keysOf(receiveKey), theirNonce, this.#nonce);',
-    to: 'new RecordReader(keysOf(sendKey), theirNonce, this.#nonce);',
-    trial: 'chaos',
+    name: 'repeated-records',
+    what: 'a link that is handed over passes its last record on again with the next one',
+    file: 'src/driver/links/handed-links.ts',
+    from: '    this.#events = [];\n',
+    to: '    this.#events = [];\n    events.unshift(...(this.last ?? []));\n    this.last = events.slice(-1).filter(({ kind }) => kind === "data");\n',
+    trial: 'shards',
   },
   {
     name: 'expired-probe',

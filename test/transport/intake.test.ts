@@ -182,7 +182,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
 });
 
 it.runIf(nativeUdp())('the engine does not decrypt again what the socket passes on', async () => {
-  const { native, twin, send } = await setUp(KEY, bytesOf('label'), 3);
+  const { native, twin, send } = await setUp(KEY, 'label', 3);
   const open = vi.spyOn(PacketSeal.prototype, 'open');
   for (const text of ['one', 'two', 'two']) await send(twin.seal.seal(userBytes(text), true));
   // Those of the twin.
