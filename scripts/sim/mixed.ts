@@ -70,7 +70,7 @@ const trials = await loadTrials(ROOT, [
 for (const kind of kindsOf(trials, sweep).filter((each) => each !== 'changes' && each !== 'detector')) {
   let failed = 0;
   for (const seed of sweep.seeds) {
-    const { problem } = await trials[kind](seed);
+    const { problem } = await (kind === 'soak' ? trials.soak(seed, { isMixed: true }) : trials[kind](seed));
     if (problem === undefined) continue;
     failed++;
     console.log(`${kind}, seed ${seed}: ${problem}`);

@@ -32,6 +32,7 @@ const PRINTED_MAX = 20;
 /** The flags that select another trial than that of membership. */
 const SUBJECTS = {
   maps: 'a replicated map under faults, instead of membership alone',
+  soak: 'maps and the registry over a long time, through deploys, expiry and limits, against a reference model',
   zones: 'zones whose WAN links break, instead of a cluster in one place',
   cuts: 'a minority is cut off and returns, which must not harm the majority',
   changes: 'each kind of change is made once, and must reach every member soon, in about one packet',

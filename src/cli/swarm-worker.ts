@@ -6,6 +6,7 @@ import { runDetectorTrial } from '../sim/trial/detector-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
+import { runSoakTrial } from '../sim/trial/soak-trial.ts';
 import { runTrial } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
 import type { SwarmInput } from './swarm.ts';
@@ -14,6 +15,7 @@ import type { SwarmInput } from './swarm.ts';
 export const TRIALS = {
   membership: runTrial,
   maps: runMapTrial,
+  soak: runSoakTrial,
   zones: runZoneTrial,
   chaos: runChaosTrial,
   cuts: runCutTrial,

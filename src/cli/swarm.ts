@@ -9,6 +9,7 @@ import type { TrialReport } from '../sim/trial/play.ts';
 export type TrialSubject =
   | 'membership'
   | 'maps'
+  | 'soak'
   | 'zones'
   | 'cuts'
   | 'changes'

@@ -1,0 +1,83 @@
+/** One write, deletion or end of an owner. Times are the simulator's, ms. */
+export interface Version {
+  /** undefined: the cell is empty. */
+  readonly value: string | undefined;
+  /** The member that made it. */
+  readonly by: string;
+  /** No reader may see it earlier. */
+  readonly fromMs: number;
+  /** From then on, no reader may see an earlier version. */
+  dueMs: number;
+  /** By the clock of each reader, ms since 1970. */
+  readonly expiresMs?: number;
+}
+
+/** What a reader sees: values by the ids of their cells. */
+export type Cells = ReadonlyMap<string, string>;
+
+/**
+ * The reference model: what each reader may see of a map, or of the registry. A cell is a shared key, a key of an
+ * owner, an element of a set, a register, a counter or an instance. The model knows nothing of replication: the
+ * versions of a cell have one order, and each is due everywhere at some time.
+ */
+export class Model {
+  readonly #cells = new Map<string, Version[]>();
+
+  /** Ids of the cells that may have a value somewhere. */
+  ids(prefix = ''): string[] {
+    return [...this.#cells.keys()].filter((id) => id.startsWith(prefix));
+  }
+
+  last(id: string): Version | undefined {
+    return this.#cells.get(id)?.at(-1);
+  }
+
+  add(id: string, version: Version): void {
+    this.#cells.set(id, [...(this.#cells.get(id) ?? []), version]);
+  }
+
+  /** True when a write of this member is ordered after all versions, whatever the clocks say. */
+  mayWrite(id: string, member: string, nowMs: number): boolean {
+    return (this.#cells.get(id) ?? []).every(({ by, dueMs }) => by === member || dueMs <= nowMs);
+  }
+
+  /** True while a version of this member may not have reached everybody. */
+  isPending(member: string, nowMs: number): boolean {
+    return [...this.#cells.values()].flat().some(({ by, dueMs }) => by === member && dueMs > nowMs);
+  }
+
+  /** Forgets what no reader may see any more. `wallMs` is the time of the slowest clock. */
+  prune(nowMs: number, wallMs: number): void {
+    for (const [id, versions] of this.#cells) {
+      const due = versions.findLastIndex(({ dueMs }) => dueMs <= nowMs);
+      if (due === versions.length - 1 && valueAt(versions[due] as Version, wallMs) === undefined)
+        this.#cells.delete(id);
+      else if (due > 0) versions.splice(0, due);
+    }
+  }
+
+  /**
+   * Says what is wrong with what a reader sees; undefined when nothing is. `wallMs` is the reader's clock. Values that
+   * expire by `missedMs` may have been gone from the other members, by their clocks, when the reader came.
+   */
+  problemOf(seen: Cells, nowMs: number, wallMs: number, missedMs = 0): string | undefined {
+    for (const id of new Set([...this.#cells.keys(), ...seen.keys()])) {
+      const versions = this.#cells.get(id) ?? [];
+      const due = versions.findLastIndex(({ dueMs }) => dueMs <= nowMs);
+      const allowed = versions
+        .slice(Math.max(0, due))
+        .filter(({ fromMs }) => fromMs <= nowMs)
+        .flatMap((version) => [valueAt(version, wallMs), valueAt(version, Math.max(wallMs, missedMs))]);
+      if (due < 0) allowed.push(undefined);
+      const value = seen.get(id);
+      if (allowed.includes(value)) continue;
+      const kind = value === undefined ? 'missing' : allowed.some((each) => each !== undefined) ? 'stale' : 'present';
+      return `${kind}: ${id} is ${value}, expected ${[...new Set(allowed)].map(String).join(' or ')}`;
+    }
+    return undefined;
+  }
+}
+
+function valueAt({ value, expiresMs = Number.POSITIVE_INFINITY }: Version, wallMs: number): string | undefined {
+  return expiresMs > wallMs ? value : undefined;
+}

@@ -1,0 +1,68 @@
+import type { MapOptions } from '../../state/map-options.ts';
+import type { Prng } from '../../util/prng.ts';
+
+/**
+ * A soak shortens the intervals of its maps. 80 s are 80 rounds of the tombstone collector, 13 TTLs of an owner, and
+ * four times the retention of dormant tombstones, which is a week by default.
+ */
+export const COLLECTOR_MS = 1000;
+export const OWNER_TTL_MS = 6000;
+const RETENTION_MS = 20_000;
+/** Small enough to be reached by the workload. */
+export const LIMITS = { records: 40, ownRecords: 6, valueBytes: 200 } as const;
+
+/** The mix of one seed. */
+export interface SoakPlan {
+  readonly durationMs: number;
+  readonly members: number;
+  readonly zones: number;
+  /** Some members run the profile `lan`, and need gossip. */
+  readonly hasSlowMembers: boolean;
+  /** The most that a member's clock is ahead, ms. */
+  readonly skewMs: number;
+  /** Members open the second map and the registry at any time, and close the map again. Otherwise at their start. */
+  readonly opensLate: boolean;
+  /** Mean time between two changes of the members, ms. */
+  readonly deployMs: number;
+  readonly hasCrashes: boolean;
+  readonly isLimited: boolean;
+  /** TTLs of sessions, which have unique keys; none without sessions. */
+  readonly sessionTtlsMs: readonly number[];
+  /** A listener writes all leases again when one expires. */
+  readonly hasWritingListener: boolean;
+  readonly hasRegistry: boolean;
+  /** Only what release 0.3.0 gets right is drawn and checked, for runs with members of it. */
+  readonly isMixed: boolean;
+}
+
+export function drawPlan(random: Prng, isMixed: boolean): SoakPlan {
+  const pick = <T>(...items: T[]): T => items[random.below(items.length)] as T;
+  const plan: SoakPlan = {
+    durationMs: random.below(20) === 0 ? 240_000 : 80_000,
+    members: random.below(20) === 0 ? 7 : pick(1, 1, 2, 2, 3, 3, 4, 5),
+    zones: pick(0, 0, 3),
+    hasSlowMembers: pick(false, false, false, true),
+    skewMs: pick(0, 0, 300, 8000),
+    opensLate: pick(true, true, false),
+    deployMs: pick(3000, 8000, 30_000),
+    hasCrashes: pick(true, false),
+    isLimited: pick(true, false, false),
+    sessionTtlsMs: pick([], [300, 2000], [2000, 20_000]),
+    hasWritingListener: pick(true, false, false),
+    hasRegistry: pick(true, false),
+    isMixed,
+  };
+  if (!isMixed) return plan;
+  const members = Math.max(3, plan.members);
+  return { ...plan, members, skewMs: 0, opensLate: false, isLimited: false, hasWritingListener: false };
+}
+
+export function optionsOf({ isLimited }: SoakPlan): MapOptions {
+  return {
+    antiEntropyIntervalMs: 2000,
+    certificateIntervalMs: COLLECTOR_MS,
+    ownerTtlMs: OWNER_TTL_MS,
+    retentionMs: RETENTION_MS,
+    ...(isLimited && { limits: LIMITS }),
+  };
+}

@@ -1,0 +1,66 @@
+import type { ClusterMap } from '../../cluster/features/map.ts';
+import type { MapChange } from '../../state/replicated-map.ts';
+import { textOf } from '../../util/bytes.ts';
+import type { Cells } from './model.ts';
+
+/** The name of the one set, register and counter in each map. */
+export const CRDT = 'crdt';
+/** Far less than a burst of changes, which a consumer that keeps up must get all the same. */
+const CAPACITY = 4;
+
+/** Everything that a program can read of a map. */
+export function readCells(map: ClusterMap): Map<string, string> {
+  const cells = new Map<string, string>();
+  for (const [key, value] of map.entries()) cells.set(`shared/${key}`, textOf(value));
+  for (const owner of map.owners())
+    for (const [key, value] of map.of(owner).entries()) cells.set(`own/${owner}/${key}`, textOf(value));
+  for (const element of map.orSet(CRDT).texts()) cells.set(`set/${element}`, element);
+  const values = map.register(CRDT).texts();
+  if (values.length > 0) cells.set('register', values.join(' and '));
+  const { value } = map.counter(CRDT);
+  if (value !== 0) cells.set('counter', String(value));
+  return cells;
+}
+
+/** The state of a map as its `subscribe()` loop adds it up. */
+export class Mirror {
+  readonly #cells: Map<string, string>;
+  /** Since when each cell has differed from the map. */
+  #differedMs = new Map<string, number>();
+
+  constructor(map: ClusterMap, failed: (error: unknown) => void) {
+    this.#cells = readCells(map);
+    this.#follow(map).catch(failed);
+  }
+
+  /** Says which cell has differed from the map for over `lagMs`. The event of an expiry comes after the fact. */
+  problemOf(state: Cells, nowMs: number, lagMs: number): string | undefined {
+    const differedMs = new Map<string, number>();
+    for (const id of new Set([...state.keys(), ...this.#cells.keys()])) {
+      if (state.get(id) === this.#cells.get(id)) continue;
+      const what = `${id} is ${state.get(id)}, and by its events ${this.#cells.get(id)}`;
+      const sinceMs = state.has(id) ? Number.NEGATIVE_INFINITY : (this.#differedMs.get(what) ?? nowMs);
+      if (nowMs - sinceMs > lagMs) return `events: ${what}`;
+      differedMs.set(what, sinceMs);
+    }
+    this.#differedMs = differedMs;
+    return undefined;
+  }
+
+  async #follow(map: ClusterMap): Promise<void> {
+    for await (const change of map.subscribe({ capacity: CAPACITY })) {
+      const id = idOf(change);
+      // A change of a counter or a register does not carry the whole of its state.
+      const isPart = change.space === 'counter' || change.space === 'register';
+      const value = isPart ? readCells(map).get(id) : change.value && textOf(change.value);
+      if (value === undefined) this.#cells.delete(id);
+      else this.#cells.set(id, value);
+    }
+  }
+}
+
+function idOf({ space, owner, key, value, previous }: MapChange): string {
+  if (space === 'shared') return `shared/${key}`;
+  if (space === 'own') return `own/${owner}/${key}`;
+  return space === 'set' ? `set/${textOf((value ?? previous) as Uint8Array)}` : space;
+}

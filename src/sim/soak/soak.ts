@@ -1,0 +1,297 @@
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { ClusterMap } from '../../cluster/features/map.ts';
+import type { Prng } from '../../util/prng.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { Simulation } from '../simulation.ts';
+import { Model, type Version } from './model.ts';
+import { COLLECTOR_MS, OWNER_TTL_MS, optionsOf, type SoakPlan } from './plan.ts';
+import { Mirror, readCells } from './reader.ts';
+import { type SoakClock, Workload, type Writer } from './workload.ts';
+
+const STEP_MS = 250;
+/** A write is everywhere after this time, ms. */
+const DELIVERY_MS = 1000;
+/** The same by gossip, and while a member that has ended still counts as alive. */
+const SLOW_DELIVERY_MS = 6000;
+/** An expiry is noticed within this time, ms: that of a value by its event, and that of an owner. */
+const EXPIRY_MS = 2500;
+/** No tombstone lives longer, ms, apart from the skew of the clocks. */
+const TOMBSTONE_MS = 45 * COLLECTOR_MS;
+/** Nothing that a member waits for takes longer, ms. */
+const WAIT_MS = 30_000;
+/** Every member has the first map. */
+const MAPS = ['common', 'rare'] as const;
+const LAN = { ringIntervalMs: 0, urgentNews: false };
+
+interface Replica extends Writer {
+  readonly mirror: Mirror;
+  /** The time of the fastest clock when the map was synced. */
+  readonly syncedMs: number;
+}
+
+interface Member {
+  readonly node: SimNode;
+  readonly cluster: Cluster;
+  readonly isSlow: boolean;
+  /** The maps that it has opened, and those that are synced. */
+  readonly opened: Map<string, ClusterMap>;
+  readonly replicas: Map<string, Replica>;
+  /** Since when it has had a registry. */
+  registryMs?: number;
+  /** It is about to end, and writes no more. */
+  isEnding: boolean;
+}
+
+/** A member that has ended, and that some member still lists as living. */
+interface Ending {
+  readonly name: string;
+  /** The ends of its cells, and how long after the last member has noticed it they are due, ms. */
+  readonly versions: readonly (readonly [Version, number])[];
+}
+
+/** Programs that use maps and the registry through the public API, checked against a Model at every step. */
+export class Soak {
+  readonly story: string[] = [];
+  readonly #simulation: Simulation;
+  readonly #plan: SoakPlan;
+  readonly #random: Prng;
+  readonly #clock: SoakClock;
+  readonly #workloads: ReadonlyMap<string, Workload>;
+  readonly #services = new Model();
+  readonly #members = new Set<Member>();
+  #endings: Ending[] = [];
+  #started = 0;
+  #failure: unknown;
+
+  constructor(simulation: Simulation, plan: SoakPlan, random: Prng) {
+    this.#simulation = simulation;
+    this.#plan = plan;
+    this.#random = random;
+    this.#clock = { nowMs: () => simulation.nowMs, dueMs: () => simulation.nowMs + this.#deliveryMs };
+    this.#workloads = new Map(MAPS.map((name) => [name, new Workload(plan, random, this.#clock)]));
+  }
+
+  /** Rejects when an invariant is violated. */
+  async run(): Promise<void> {
+    const { members, durationMs, deployMs } = this.#plan;
+    for (let i = 0; i < members; i++) await this.#start();
+    while (this.#simulation.nowMs < durationMs) {
+      await this.#pass(Math.min(this.#random.below(2 * deployMs), durationMs - this.#simulation.nowMs));
+      await this.#changeMembers();
+    }
+  }
+
+  get #deliveryMs(): number {
+    const isSlow = this.#endings.length > 0 || [...this.#members].some((member) => member.isSlow);
+    return isSlow ? SLOW_DELIVERY_MS : DELIVERY_MS;
+  }
+
+  #pick<T>(items: Iterable<T>): T | undefined {
+    const all = [...items];
+    return all[this.#random.below(Math.max(1, all.length))];
+  }
+
+  #note(line: string): void {
+    this.story.push(`${(this.#simulation.nowMs / 1000).toFixed(2)} s: ${line}`);
+  }
+
+  // Members
+
+  /** Resolves when the member is ready as production.md defines it: it has joined, and waits for no map. */
+  async #start(): Promise<Member> {
+    const { zones, hasSlowMembers, skewMs, opensLate, hasRegistry } = this.#plan;
+    const random = this.#random;
+    const name = `pod-${this.#started++}`;
+    const isSlow = hasSlowMembers && this.#simulation.nowMs < this.#plan.durationMs / 2 && random.below(2) === 0;
+    const zone = zones > 0 ? `z${random.below(zones)}` : undefined;
+    const node = this.#simulation.addNode(name, { zone, tuning: isSlow ? LAN : {} });
+    node.clockErrorMs = random.below(3) === 0 ? skewMs : 0;
+    this.#note(`${name} starts: ${JSON.stringify({ zone, isSlow, aheadMs: node.clockErrorMs })}`);
+    const cluster = this.#simulation.cluster(name);
+    const seed = this.#pick(this.#members);
+    const member: Member = { node, cluster, isSlow, opened: new Map(), replicas: new Map(), isEnding: false };
+    for (const [event, status] of [
+      ['leave', 'left'],
+      ['dead', 'dead'],
+    ] as const) {
+      cluster.on(event, (other) => {
+        if (other.status !== status)
+          this.#failure ??= new Error(`events: ${event} of a member that is ${other.status}`);
+      });
+    }
+    if (seed) await this.#await(cluster.join([seed.node.name]));
+    this.#members.add(member);
+    for (const map of opensLate ? MAPS.slice(0, 1) : MAPS) this.#open(member, map);
+    if (hasRegistry && !opensLate) this.#register(member);
+    return member;
+  }
+
+  /** A deploy replaces a member. A crash is followed by a start. */
+  async #changeMembers(): Promise<void> {
+    const old = this.#pick(this.#members) as Member;
+    const isCrash = this.#plan.hasCrashes && this.#random.below(3) === 0 && this.#isDispensable(old, MAPS);
+    if (isCrash) {
+      old.isEnding = true;
+      // A write is not durable until it has reached another member.
+      await this.#pass(this.#deliveryMs);
+      this.#note(`${old.node.name} crashes`);
+      this.#end(old);
+      this.#simulation.crash(old.node.name, { closeSockets: this.#random.below(2) === 0 });
+      await this.#start();
+      return;
+    }
+    const successor = await this.#start();
+    for (const name of old.opened.keys()) if (!successor.opened.has(name)) this.#open(successor, name);
+    if (this.#plan.isMixed) await this.#pass(SLOW_DELIVERY_MS);
+    this.#note(`${old.node.name} leaves`);
+    old.isEnding = true;
+    this.#end(old);
+    await this.#await(old.cluster.leave());
+  }
+
+  /** True when other members have complete copies of those of these maps that the member has. */
+  #isDispensable(member: Member, names: readonly string[]): boolean {
+    const others = [...this.#members].filter((other) => other !== member && !other.isEnding);
+    return names.every((name) => !member.opened.has(name) || others.some(({ replicas }) => replicas.has(name)));
+  }
+
+  #end(member: Member): void {
+    const { name } = member.node;
+    const { nowMs } = this.#simulation;
+    this.#members.delete(member);
+    const versions: [Version, number][] = [];
+    const end = (model: Model, prefix: string, keptMs: number, lateMs: number): void => {
+      for (const id of model.ids(prefix)) {
+        const version = { value: undefined, by: name, fromMs: nowMs + keptMs, dueMs: Number.POSITIVE_INFINITY };
+        model.add(id, version);
+        versions.push([version, keptMs + lateMs]);
+      }
+    };
+    // In release 0.3.0, each newcomer starts the TTL of an owner again.
+    const lateMs = this.#plan.isMixed ? Number.POSITIVE_INFINITY : EXPIRY_MS;
+    for (const { model } of this.#workloads.values()) end(model, `own/${name}/`, OWNER_TTL_MS, lateMs);
+    end(this.#services, `${name}/`, 0, STEP_MS);
+    this.#endings.push({ name, versions });
+  }
+
+  #noteEndings(): void {
+    const isListed = (name: string): boolean =>
+      this.#simulation.up.some(({ cluster }) => cluster?.members().some((other) => other.name === name));
+    this.#endings = this.#endings.filter(({ name, versions }) => {
+      if (isListed(name)) return true;
+      for (const [version, afterMs] of versions) version.dueMs = this.#simulation.nowMs + afterMs;
+      return false;
+    });
+  }
+
+  // Programs
+
+  #open(member: Member, name: string): void {
+    const { node, cluster, opened, replicas } = member;
+    const map = cluster.map(name, optionsOf(this.#plan));
+    const mirror = new Mirror(map, this.#fail);
+    const isOpen = (): boolean => opened.get(name) === map && this.#members.has(member);
+    opened.set(name, map);
+    this.#note(`${node.name} opens ${name}`);
+    const synced = (): void => {
+      if (!isOpen()) return;
+      const wallMs = (): number => node.wallMs(this.#simulation.nowMs);
+      const syncedMs = wallMs() - node.clockErrorMs + this.#plan.skewMs;
+      const replica = { name: node.name, map, mirror, wallMs, syncedMs };
+      replicas.set(name, replica);
+      if (this.#plan.hasWritingListener)
+        this.#workloads.get(name)?.keepLeases(replica, () => isOpen() && replicas.has(name) && !member.isEnding);
+    };
+    map
+      .synced()
+      .then(synced, (error: unknown) => isOpen() && this.#fail(error))
+      .catch(this.#fail);
+  }
+
+  /** A member closes a map only when it owns nothing there, and its writes have spread. */
+  #close(member: Member, name: string): void {
+    const { model } = this.#workloads.get(name) as Workload;
+    const { nowMs } = this.#simulation;
+    if (model.isPending(member.node.name, nowMs) || model.ids(`own/${member.node.name}/`).length > 0) return;
+    if (!member.replicas.has(name) || !this.#isDispensable(member, [name])) return;
+    this.#note(`${member.node.name} closes ${name}`);
+    member.opened.get(name)?.close();
+    member.opened.delete(name);
+    member.replicas.delete(name);
+  }
+
+  #register(member: Member): void {
+    const { nowMs } = this.#simulation;
+    const { name } = member.node;
+    member.registryMs = nowMs;
+    this.#note(`${name} registers`);
+    member.cluster.registry({ massLoss: false }).register({ name: 'web', port: 80 }).catch(this.#fail);
+    this.#services.add(`${name}/web:80`, { value: 'listed', by: name, fromMs: nowMs, dueMs: this.#clock.dueMs() });
+  }
+
+  #act(): void {
+    const member = this.#pick([...this.#members].filter(({ isEnding }) => !isEnding));
+    if (!member) return;
+    for (const [name, replica] of member.replicas) this.#workloads.get(name)?.step(replica);
+    if (!this.#plan.opensLate || this.#random.below(20) > 0 || this.#members.size !== this.#plan.members) return;
+    if (this.#plan.hasRegistry && member.registryMs === undefined) this.#register(member);
+    else if (member.opened.has('rare')) this.#close(member, 'rare');
+    else this.#open(member, 'rare');
+  }
+
+  // Time
+
+  readonly #fail = (error: unknown): void => {
+    this.#failure ??= error;
+  };
+
+  async #pass(ms: number): Promise<void> {
+    for (const endMs = this.#simulation.nowMs + ms; this.#simulation.nowMs < endMs; ) {
+      this.#act();
+      await this.#simulation.runAsync(STEP_MS);
+      this.#check();
+    }
+  }
+
+  async #await(promise: Promise<unknown>): Promise<void> {
+    await this.#simulation.untilAsync(promise, WAIT_MS);
+    this.#noteEndings();
+  }
+
+  #check(): void {
+    if (this.#failure) throw this.#failure;
+    const { nowMs } = this.#simulation;
+    this.#noteEndings();
+    const member = this.#pick(this.#members) as Member;
+    const wallMs = member.node.wallMs(nowMs);
+    const slowestMs = wallMs - member.node.clockErrorMs;
+    const complain = (problem: string | undefined, where: string): void => {
+      if (problem !== undefined) throw new Error(`${problem}, in ${where} of ${member.node.name} at ${nowMs} ms`);
+    };
+    for (const [name, { map, mirror, syncedMs }] of member.replicas) {
+      const workload = this.#workloads.get(name) as Workload;
+      const cells = readCells(map);
+      workload.model.prune(nowMs, slowestMs);
+      complain(workload.model.problemOf(cells, nowMs, wallMs, syncedMs), name);
+      if (this.#plan.isMixed) continue;
+      complain(mirror.problemOf(cells, nowMs, EXPIRY_MS), name);
+      complain(this.#growthOf(map, workload), name);
+    }
+    if (nowMs - (member.registryMs ?? nowMs) <= SLOW_DELIVERY_MS) return;
+    const instances = member.cluster.registry().all('web');
+    this.#services.prune(nowMs, slowestMs);
+    complain(
+      this.#services.problemOf(new Map(instances.map(({ id }) => [id, 'listed'])), nowMs, wallMs),
+      'the registry',
+    );
+  }
+
+  #growthOf({ stats }: ClusterMap, workload: Workload): string | undefined {
+    const { records, tombstones } = stats;
+    const tombstonesMax = workload.tombstonesMax(TOMBSTONE_MS + 2 * this.#plan.skewMs);
+    if (tombstones > tombstonesMax) return `growth: ${tombstones} tombstones, expected at most ${tombstonesMax}`;
+    // Each member that has run in the last seconds may have a record with the sum of its tombstones.
+    const recordsMax = workload.valuesMax + tombstonesMax + this.#plan.members + 8;
+    return records > recordsMax ? `growth: ${records} records, expected at most ${recordsMax}` : undefined;
+  }
+}

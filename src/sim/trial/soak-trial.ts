@@ -1,0 +1,26 @@
+import { Prng } from '../../util/prng.ts';
+import { drawPlan } from '../soak/plan.ts';
+import { Soak } from '../soak/soak.ts';
+import { stage, type TrialOptions, type TrialReport } from './play.ts';
+
+interface SoakTrialOptions extends TrialOptions {
+  /** Some members are of release 0.3.0, so only what that gets right is checked. Default false. */
+  readonly isMixed?: boolean;
+}
+
+/** Maps and the registry in ordinary use for a long time, without packet loss. Each seed draws its own mix. */
+export async function runSoakTrial(seed: number, options: SoakTrialOptions = {}): Promise<TrialReport> {
+  const random = new Prng(seed ^ 0x73_6f_61_6b);
+  const plan = drawPlan(random, options.isMixed ?? false);
+  const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
+  const soak = new Soak(simulation, plan, random);
+  const error: unknown = await soak.run().catch((thrown: unknown) => thrown);
+  for (const { name } of simulation.up) simulation.crash(name);
+  const nodes = plan.members;
+  return {
+    parameters: { seed, nodes, profile: 'fast', tuning: {}, lanNodes: [], clockRates: [], network: {}, faults: [] },
+    details: [`seed ${seed}: ${JSON.stringify(plan)}`, ...soak.story],
+    boundMs: 0,
+    ...outcomeOf(error, 0),
+  };
+}
