@@ -43,9 +43,12 @@ export class SliceLeaders {
     this.#ownRank = sliceRank(ringPosition(context.self.name));
   }
 
-  /** True when more than a few members run another profile. They get only what is gossiped. */
+  /**
+   * True when more than a few members run another profile. They get only what is gossiped. It turns repairs off, so it
+   * holds only while gossip is on.
+   */
   get isMixed(): boolean {
-    return this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
+    return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
   }
 
   /** True when no living member depended on gossip at the last update(). */
@@ -63,7 +66,7 @@ export class SliceLeaders {
     const bits = sliceBits(scope.memberCount);
     if (bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1) this.#count(bits);
     if (this.#leader.slot < 0) this.#search();
-    if (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#searchLegacy();
+    if (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#countProfiles();
     this.isLeader = this.#leader.slot === members.selfSlot && this.hasSlices;
   }
 
@@ -132,13 +135,19 @@ export class SliceLeaders {
     return false;
   }
 
-  /** Counts the members of other profiles. Needed when the cluster has grown, or the number of slices changes. */
+  /** The cluster has grown, or the number of slices changes. */
   #count(bits: number): void {
-    const { members, scope } = this.#context;
     this.#bits = bits;
     this.#leader.slot = -1;
-    this.#searchLegacy();
-    this.#searchedCount = scope.memberCount;
+    this.#searchedCount = this.#context.scope.memberCount;
+    this.#countProfiles();
+  }
+
+  /** Searches for a member that depends on gossip, and counts those of other profiles. */
+  #countProfiles(): void {
+    const { members, scope } = this.#context;
+    this.#legacySlot = members.slotsEnd - 1;
+    while (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#legacySlot--;
     this.#plainCount = scope.isPart ? scope.memberCount : members.count;
     for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
       if (scope.has(slot)) this.#plainCount--;
@@ -164,11 +173,6 @@ export class SliceLeaders {
     for (let slot = nextBelowRank(table, 0, limits); slot >= 0; slot = nextBelowRank(table, slot + 1, limits))
       slots.push(slot);
     return slots;
-  }
-
-  #searchLegacy(): void {
-    this.#legacySlot = this.#context.members.slotsEnd - 1;
-    while (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#legacySlot--;
   }
 
   #isLegacy(slot: number): boolean {
