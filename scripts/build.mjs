@@ -98,7 +98,7 @@ const sharedClasses = {
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
- * The simulator and the commands have their own copies of the engine. `isCompact` removes their whitespace to keep
+ * The simulator, the commands and CommonJS have their own copies of the engine. `isCompact` removes their whitespace to keep
  * the package small. The library keeps its lines, because a crash prints the source line.
  */
 const bundles = [
@@ -135,7 +135,7 @@ const bundles = [
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
-  { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
+  { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports, isCompact: true },
   { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses], isCompact: true },
   { ...esm, entryPoints: { 'esm/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
   { ...cjs, entryPoints: { 'cjs/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
@@ -147,6 +147,7 @@ const bundles = [
     entryPoints: { 'cjs/worker': 'scripts/worker.mjs' },
     plugins: [piscinaInOneFile, lazyBuiltins],
     external: ['@napi-rs/nice'],
+    isCompact: true,
   },
   { ...cjs, entryPoints: { 'cjs/worker-cached': 'scripts/worker-cached.ts' } },
 ];
