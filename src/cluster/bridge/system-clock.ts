@@ -1,13 +1,26 @@
+import { AsyncResource } from 'node:async_hooks';
 import type { Clock } from '../../util/clock.ts';
 
-/** The machine's clock. `unref`: its timers do not keep the process alive. */
+/** The async context in which this module was loaded, which belongs to no request. */
+const noRequest = new AsyncResource('hearsay');
+
+/**
+ * Runs `step` outside the caller's async context. One timer or turn of ours does work for many requests, so what it
+ * calls must not see the AsyncLocalStorage of the request that happened to schedule it.
+ */
+export function outsideRequests<T>(step: () => T): T {
+  // A resource of its own, because a listener may call enterWith() on the one in which it runs.
+  return noRequest.runInAsyncScope(() => new AsyncResource('hearsay')).runInAsyncScope(step);
+}
+
+/** The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive. */
 export function systemClock(unref: boolean): Clock {
   return {
     now: () => performance.now(),
     wallMs: () => Date.now(),
-    soon: (run) => void setImmediate(run),
+    soon: (run) => void outsideRequests(() => setImmediate(run)),
     after: (ms, run) => {
-      const timer = setTimeout(run, ms);
+      const timer = outsideRequests(() => setTimeout(run, ms));
       if (unref) timer.unref();
       return () => clearTimeout(timer);
     },

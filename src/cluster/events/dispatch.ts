@@ -11,6 +11,7 @@ import { EventStreams } from './event-streams.ts';
 import { CLUSTER_EVENTS, type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
+import { memberAt } from './member-at-event.ts';
 
 /** Notices that come within this time of the first are about the same absence, ms. */
 const SAME_ABSENCE_MS = 2000;
@@ -86,7 +87,7 @@ export class Dispatch {
         // A process with many nodes sees each join once per node, so no object is made when nobody listens.
         const isRecorded = this.#logger !== silentLogger || this.streams.areRead;
         if (!isRecorded && cluster.listenerCount(event.type) === 0) return;
-        const member = toMember(event.member, name);
+        const member = toMember(memberAt(event.type, event.member), name);
         if (isRecorded) {
           logMember(this.#logger, name, event.type, member);
           this.streams.publish(name, { type: event.type, member });

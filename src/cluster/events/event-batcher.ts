@@ -1,3 +1,5 @@
+import { outsideRequests } from '../bridge/system-clock.ts';
+
 /** Maximum number of events in one turn of the event loop, and the longest turn, ms. */
 const SLICE_EVENTS = 256;
 const SLICE_MS = 1;
@@ -31,12 +33,12 @@ export class EventBatcher<T> {
   /** `taken` is called when all these events were delivered, so that more can be sent. */
   push(events: readonly T[], taken: () => void): void {
     this.#batches.push({ events, taken });
-    if (!this.#scheduled && !this.#isHeld) this.#turn();
+    if (!this.#scheduled && !this.#isHeld) outsideRequests(() => this.#turn());
   }
 
   release(): void {
     this.#isHeld = false;
-    if (!this.#scheduled) this.#turn();
+    if (!this.#scheduled) outsideRequests(() => this.#turn());
   }
 
   /** Resolves when everything pushed so far has been delivered. */
