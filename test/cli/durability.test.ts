@@ -46,6 +46,32 @@ describe('an acknowledged KV write', () => {
     expect(await b.get('/v1/kv/app/limit?raw')).toBe(`${limit}`);
   });
 
+  // Guarantee agent-8
+  it('holds for the next request at any other agent', async () => {
+    const a = await start('a');
+    const agents = [a, await start('b', '--join', a.address), await start('c', '--join', a.address)];
+    await a.ask('PUT', '/v1/kv/first', '1');
+    for (const agent of agents) await vi.waitUntil(async () => (await agent.get('/v1/kv/first?raw')) === '1', POLL);
+    // A write waits only half a second for an agent, which a busy machine may miss. It is not healthy then.
+    const inTime = async (agent, method, key) => {
+      const beganMs = performance.now();
+      await agent.ask(method, `/v1/kv/${key}`, method === 'PUT' ? 'v' : undefined);
+      return performance.now() - beganMs < 450;
+    };
+    const seen: string[] = [];
+    for (let i = 0, isHealthy = true; seen.length < 10; i++) {
+      const [first, second, third] = [0, 1, 2].map((step) => agents[(i + step) % 3]);
+      // An agent that was late is not waited for until its exchange has ended, which a complete round shows.
+      const wasHealthy = isHealthy;
+      isHealthy = await inTime(first, 'PUT', `k${i}`);
+      const written = await third.get(`/v1/kv/k${i}?raw`);
+      isHealthy = (await inTime(second, 'DELETE', `k${i}`)) && isHealthy;
+      const deleted = await third.get(`/v1/kv/k${i}?raw`);
+      if (wasHealthy && isHealthy) seen.push(`${written}, then ${deleted || 'nothing'}`);
+    }
+    expect(new Set(seen)).toEqual(new Set(['v, then nothing']));
+  });
+
   // Guarantee agent-3
   it('has a warning when no other agent confirms it, and is there when that one runs again', async () => {
     // With this profile the paused agent stays a member for some seconds.

@@ -1,7 +1,7 @@
 import type { Cluster, ClusterMap } from '../../index.ts';
 import { NOT_SAVED } from '../system/saved-files.ts';
 import type { KvFiles } from './kv-files.ts';
-import { SecondCopy } from './second-copy.ts';
+import { WriteCopies } from './write-copies.ts';
 
 /** Where keys and values are, on all agents. */
 export const KV_MAP = 'hearsay.kv';
@@ -37,7 +37,7 @@ export class KvStore {
   readonly #followers: ((key: string) => void)[] = [];
   #opening: Promise<ClusterMap> | undefined;
   #files: KvFiles | undefined;
-  #copy: SecondCopy | undefined;
+  #copy: WriteCopies | undefined;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -59,7 +59,7 @@ export class KvStore {
 
   /**
    * Makes a write or deletion of these keys safe against a crash of this agent: on its disk, if it has a
-   * folder, and at another agent, if there is one. Resolves with what has failed.
+   * folder, and at the other agents, so that the next request finds it at any of them. Resolves with what has failed.
    */
   async commit(keys: readonly string[]): Promise<string[]> {
     const [isSaved = true, isCopied = true] = await Promise.all([this.#files?.save(keys), this.#copy?.make()]);
@@ -69,7 +69,7 @@ export class KvStore {
   async #open(keep: ((map: ClusterMap) => KvFiles) | undefined): Promise<ClusterMap> {
     const map = this.#cluster.map(KV_MAP, { limits: LIMITS });
     this.#files = keep?.(map);
-    this.#copy = new SecondCopy(this.#cluster, map);
+    this.#copy = new WriteCopies(this.#cluster, map);
     map.on('change', ({ space, key }) => {
       if (space === 'shared') for (const follower of this.#followers) follower(key);
     });

@@ -1,0 +1,92 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { zoneNameOf } from '../../cluster/features/zone-name.ts';
+import type { Cluster, ClusterMap } from '../../index.ts';
+
+/** Time for one member to take a copy, ms, and rounds that are tried until one has. */
+const COPY_MS = 500;
+const ROUNDS = 3;
+/** Pause before a busy member is asked again, ms. */
+const BUSY_MS = 10;
+/** Up to this many other members are all given a copy. With more, an exchange with each would cost too much. */
+const ALL_MAX = 8;
+/** Then the others get the write as usual, which takes at most this long without packet loss, ms. */
+const SPREAD_MS = 400;
+
+/**
+ * Hands the latest writes of a map to the other members before they are confirmed. So a crash of this member does not
+ * lose them, and the next request finds them behind a load balancer too.
+ */
+export class WriteCopies {
+  readonly #cluster: Cluster;
+  readonly #map: ClusterMap;
+  /** Members whose last copy is overdue. No write waits for them until that exchange has ended. */
+  readonly #late = new Set<string>();
+  /** The last copy that has begun or is queued, and the queued one. Concurrent writes share it. */
+  #last: Promise<boolean> = Promise.resolve(true);
+  #queued: Promise<boolean> | undefined;
+
+  constructor(cluster: Cluster, map: ClusterMap) {
+    this.#cluster = cluster;
+    this.#map = map;
+  }
+
+  /** Resolves with false when other members share the map and none has taken the writes made so far. */
+  async make(): Promise<boolean> {
+    if (this.#queued === undefined) {
+      this.#queued = this.#last.then(() => this.#copy());
+      this.#last = this.#queued;
+    }
+    const [isCopied] = await Promise.all([this.#last, this.#map.peers.length > ALL_MAX && sleep(SPREAD_MS)]);
+    return isCopied;
+  }
+
+  async #copy(): Promise<boolean> {
+    this.#queued = undefined;
+    for (let round = 0; round < ROUNDS; round++) {
+      const results = await Promise.all(this.#choose().map((peer) => this.#copyTo(peer)));
+      if (results.includes(true)) return true;
+    }
+    return this.#map.peers.length === 0;
+  }
+
+  /** All members of a small cluster, else a random one, of our zone if possible. */
+  #choose(): string[] {
+    const { peers } = this.#map;
+    const answering = peers.filter((name) => !this.#late.has(name));
+    // A member that is back can take the copy before its overdue exchange notices that.
+    const left = answering.length > 0 ? answering : [...peers];
+    if (peers.length <= ALL_MAX) return left;
+    const zoneOf = (name: string): string | undefined => {
+      const member = this.#cluster.member(name);
+      return member && zoneNameOf(member);
+    };
+    const zone = zoneOf(this.#cluster.name);
+    const near = left.filter((name) => zoneOf(name) === zone);
+    const best = near.length > 0 ? near : left;
+    return [best[Math.floor(Math.random() * best.length)] as string];
+  }
+
+  #copyTo(peer: string): Promise<boolean> {
+    return new Promise((resolve) => {
+      let isOverdue = false;
+      const timer = setTimeout(() => {
+        isOverdue = true;
+        this.#late.add(peer);
+        resolve(false);
+      }, COPY_MS);
+      void this.#exchange(peer, () => isOverdue).then((isComplete) => {
+        clearTimeout(timer);
+        this.#late.delete(peer);
+        resolve(isComplete);
+      });
+    });
+  }
+
+  async #exchange(peer: string, isOverdue: () => boolean): Promise<boolean> {
+    for (;;) {
+      const report = await this.#map.exchange(peer).catch(() => undefined);
+      if (report?.problem !== 'busy' || isOverdue()) return report?.isComplete === true;
+      await sleep(BUSY_MS);
+    }
+  }
+}
