@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -106,6 +106,9 @@ sim-diff: $(INSTALLED) ## List the seeds whose events or packets differ from tho
 sim-mixed: $(INSTALLED) ## Run simulated clusters in which a third of the processes are of a commit (BASE=commit, SEEDS=200)
 	@$(NODE_TS) scripts/sim/mixed.ts '$(BASE)' --seeds $(SEEDS) $(ARGS)
 
+kv-soak: build ## Three real agents with a full KV store, under writes, deletions and restarts (10 minutes; ARGS="--minutes 1")
+	@$(NODE_TS) scripts/kv-soak.ts $(ARGS)
+
 sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation
 	@node scripts/plant-bugs.mjs $(ARGS)
 
@@ -167,6 +170,9 @@ fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="
 
 changes: build ## Packets and time for each kind of change, simulated (10 minutes; ARGS="--members 300")
 	@$(NODE_TS) --max-old-space-size=16384 --max-semi-space-size=128 bench/fast/changes.ts $(ARGS)
+
+maps: build ## Maps in use, simulated: size after a week, time of a write, steady writers (5 minutes; ARGS="--days 1")
+	@$(NODE_TS) --expose-gc bench/state/over-time.ts $(ARGS)
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)

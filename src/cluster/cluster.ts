@@ -39,7 +39,7 @@ import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import { leaveCluster } from './features/leave.ts';
 import type { ClusterMap } from './features/map.ts';
-import type { MapWarning } from './features/map-port.ts';
+import type { MapWarning } from './features/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
@@ -398,7 +398,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#require();
     if (this.#stopping) throw stopped();
     checkMaps(this.#settings);
-    this.#maps ??= new ClusterMaps(this.#driveMaps(), this.#clock);
+    this.#maps ??= new ClusterMaps(this.#driveMaps(), this.#clock, this.#warn);
     return this.#maps;
   }
 
@@ -483,7 +483,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   events(
     options: { readonly signal?: AbortSignal | undefined; readonly capacity?: number | undefined } = {},
   ): EventBuffer<ClusterEvent> {
-    return this.#dispatch.streams.open(options, this.isStopped);
+    return this.#dispatch.streams.open(options, this.isStopped, this.#clock, this.#warn);
   }
 
   /**

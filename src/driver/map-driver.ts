@@ -1,16 +1,14 @@
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
-import { type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
-import { Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
+import { isLiving, type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
+import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */
 const TICK_MS_MIN = 5;
 
 /** What the maps of a node need from it. */
-export interface MapDriverPort
-  extends MemberSource,
-    Pick<ReplicatorOptions, 'kernel' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
+export interface MapDriverPort extends MemberSource, MapProblems, Pick<ReplicatorOptions, 'kernel' | 'seed'> {
   readonly clock: Clock;
   /** Announces that this node has maps. From `done` on, every change of a member is reported. */
   announce(done: () => void): void;
@@ -64,8 +62,9 @@ export class MapDriver {
 
   /** Receives a piece of state from another member. */
   receive(from: string, bytes: Uint8Array): void {
-    this.#replicator.receive(this.#now(), from, bytes);
+    // First, because a listener may throw.
     this.#wake();
+    this.#replicator.receive(this.#now(), from, bytes);
   }
 
   /** Takes all members from the table, without waiting for their events. */
@@ -79,17 +78,12 @@ export class MapDriver {
     if (this.#isAnnounced && this.#peers.note(member)) this.#wake();
   }
 
-  /** Hands this node's writes to another member before it leaves. Calls `done` once, within `limitMs`. */
-  handOver(limitMs: number, done: () => void): void {
-    let isDone = false;
-    const finish = (): void => {
-      if (isDone) return;
-      isDone = true;
-      cancel();
-      done();
-    };
-    const cancel = this.#port.clock.after(limitMs, finish);
-    this.#replicator.handOver(this.#now(), finish);
+  /** Hands the maps to other members before this node leaves. Gives up when no record was sent for `idleMs`. */
+  handOver(idleMs: number, done: () => void): void {
+    const { node } = this.#port;
+    const hasCompany = (): boolean => this.#port.members().some((member) => member.name !== node && isLiving(member));
+    this.#replicator.handOver(this.#now(), idleMs, hasCompany, done);
+    this.#wake();
   }
 
   /** Ends all running exchanges. Maps can still be read. */
@@ -97,7 +91,7 @@ export class MapDriver {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#forgetTimer();
-    this.#replicator.close(this.#now());
+    this.#replicator.close();
   }
 
   #now(): number {
@@ -117,10 +111,15 @@ export class MapDriver {
     const nowMs = this.#now();
     this.#updatePeers();
     if ((this.#replicator.dueMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#replicator.tick(nowMs);
-    const hasMore = this.#replicator.work(nowMs);
-    this.#flush();
-    if (hasMore) this.#wake();
-    this.#arm(nowMs);
+    // If a listener throws and the process survives that, the next turn continues.
+    let hasMore = true;
+    try {
+      hasMore = this.#replicator.work(nowMs);
+    } finally {
+      this.#flush();
+      if (hasMore) this.#wake();
+      this.#arm(nowMs);
+    }
   }
 
   #flush(): void {
@@ -138,7 +137,7 @@ export class MapDriver {
 
   #arm(nowMs: number): void {
     const dueMs = this.#replicator.dueMs;
-    if (dueMs === undefined || this.#timerAtMs === dueMs) return;
+    if (dueMs === undefined || this.#isStopped || this.#timerAtMs === dueMs) return;
     this.#forgetTimer();
     this.#timerAtMs = dueMs;
     this.#forgetTimer = this.#port.clock.after(Math.max(TICK_MS_MIN, dueMs - nowMs), () => {

@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
+import { MAPS_BIT } from '../wire/constants.ts';
 import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
 import type { AnyCommand, Command } from './command.ts';
 
@@ -25,6 +26,7 @@ export interface MapsCommands {
 export const maps: LayerKind<undefined> = {
   id: 1,
   name: 'maps',
+  abilities: MAPS_BIT,
   limits: { bodyBytes: 20 * 1048576, perSecond: 20_000, answers: 0 },
   deprecatedCounters: { received: 'stateMessagesReceived' },
   create: (port) => new Maps(port),

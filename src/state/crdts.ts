@@ -14,6 +14,11 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
  */
 
 const NO_BYTES = new Uint8Array(0);
+/**
+ * Most writers in the vector of a register's value. The vector hides an overwritten value only until its tombstone
+ * arrives, so the writers of long ago are not needed.
+ */
+const VECTOR_MAX = 16;
 
 /** Common parts: the store of the map, the name in it, and a check that the map is open. */
 class Part {
@@ -67,19 +72,16 @@ export class MapSet extends Part {
     const bytes = asBytes(element);
     checkLength('element', bytes.length, this.store.limits.keyBytes);
     const { writer, sequence } = this.store.nextWrite(SPACE.set);
-    const seen = this.#slotsOf(bytes);
     const key = recordKey(SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
-    this.store.write(key, NO_BYTES);
-    // One tag is enough, so remove those that we have seen. Do this after the write, so that no reader finds
-    // the element missing.
-    this.#end(seen);
+    // One tag is enough, so it replaces those that we have seen.
+    this.store.write(key, NO_BYTES, 0, keysAt(this.store, this.#slotsOf(bytes)));
   }
 
   /** Deletes an element, as far as this node has seen its tags. Returns false when it is not in the set. */
   delete(element: Uint8Array | string): boolean {
     this.assertOpen();
     const seen = this.#slotsOf(asBytes(element));
-    this.#end(seen);
+    this.store.remove(keysAt(this.store, seen));
     return seen.length > 0;
   }
 
@@ -121,11 +123,6 @@ export class MapSet extends Part {
   #slotsOf(element: Uint8Array): number[] {
     return [...this.store.versions(SPACE.set, this.name, element)];
   }
-
-  #end(slots: readonly number[]): void {
-    const keys = slots.map((slot) => this.store.table.read(slot).key.slice());
-    for (const key of keys) this.store.remove(key);
-  }
 }
 
 /**
@@ -137,24 +134,20 @@ export class MultiRegister extends Part {
   /** Replaces all values that this node has seen. Throws ERR_MAP_LIMIT. */
   set(value: Uint8Array | string): void {
     this.assertOpen();
-    const siblings = this.#siblings();
-    const context = new Map<string, number>();
-    const note = (writer: string, sequence: number): void =>
-      void context.set(writer, Math.max(context.get(writer) ?? 0, sequence));
-    for (const { dot, vector } of siblings) {
-      note(dot.writer, dot.sequence);
-      for (const [writer, sequence] of vector) note(writer, sequence);
-    }
-    const { writer, sequence } = this.store.nextWrite(SPACE.register);
     const bytes = asBytes(value);
+    const siblings = siblingsOf(this.store, this.name);
+    const { writer, sequence } = this.store.nextWrite(SPACE.register);
+    const vector = vectorAfter(siblings);
+    // The vector shares `valueBytes` with the value.
+    while (vector.length > 0 && encodeSibling(vector, NO_BYTES).length + bytes.length > this.store.limits.valueBytes)
+      vector.pop();
     const key = recordKey(SPACE.register, this.name, tagOf(writer, sequence));
-    this.store.write(key, encodeSibling(context, bytes));
-    this.#end(siblings);
+    this.store.write(key, encodeSibling(vector, bytes), 0, this.#keysOf(siblings));
   }
 
   /** The present values: none, one, or several concurrent ones. Copies, always in the same order. */
   values(): Uint8Array[] {
-    return this.#live().map(({ value }) => value.slice());
+    return visible(siblingsOf(this.store, this.name)).map(({ value }) => value.slice());
   }
 
   /** The values, decoded as UTF-8. */
@@ -165,8 +158,8 @@ export class MultiRegister extends Part {
   /** Deletes all values that this node has seen. Returns false when there are none. */
   delete(): boolean {
     this.assertOpen();
-    const siblings = this.#siblings();
-    this.#end(siblings);
+    const siblings = siblingsOf(this.store, this.name);
+    this.store.remove(this.#keysOf(siblings));
     return siblings.length > 0;
   }
 
@@ -175,32 +168,11 @@ export class MultiRegister extends Part {
     return decodeSibling(payload)?.value;
   }
 
-  #live(): Sibling[] {
-    const siblings = this.#siblings();
-    const seen = new Map<string, number>();
-    for (const { vector } of siblings) {
-      for (const [writer, sequence] of vector) seen.set(writer, Math.max(seen.get(writer) ?? 0, sequence));
-    }
-    return siblings.filter(({ dot }) => (seen.get(dot.writer) ?? 0) < dot.sequence);
-  }
-
-  #siblings(): Sibling[] {
-    const found: Sibling[] = [];
-    for (const slot of this.store.versions(SPACE.register, this.name)) {
-      const payload = this.store.valueAt(slot)?.payload;
-      const sibling = payload && decodeSibling(payload);
-      if (!sibling) continue;
-      const { rest } = parseKey(this.store.table.read(slot).key) as RecordKey;
-      found.push({ ...sibling, slot, dot: dotOf(rest) });
-    }
-    return found.sort((a, b) =>
-      a.dot.writer < b.dot.writer ? -1 : a.dot.writer > b.dot.writer ? 1 : a.dot.sequence - b.dot.sequence,
+  #keysOf(siblings: readonly Sibling[]): Uint8Array[] {
+    return keysAt(
+      this.store,
+      siblings.map(({ slot }) => slot),
     );
-  }
-
-  #end(siblings: readonly Sibling[]): void {
-    const keys = siblings.map(({ slot }) => this.store.table.read(slot).key.slice());
-    for (const key of keys) this.store.remove(key);
   }
 }
 
@@ -211,9 +183,63 @@ interface Sibling {
   readonly value: Uint8Array;
 }
 
-function encodeSibling(vector: ReadonlyMap<string, number>, value: Uint8Array): Uint8Array {
+function keysAt(store: MapStore, slots: readonly number[]): Uint8Array[] {
+  return slots.map((slot) => store.read(slot).key.slice());
+}
+
+/** All stored values of a register, in the same order on all nodes. They are views. */
+function siblingsOf(store: MapStore, name: Uint8Array): Sibling[] {
+  const found: Sibling[] = [];
+  for (const slot of store.versions(SPACE.register, name)) {
+    const payload = store.valueAt(slot)?.payload;
+    const sibling = payload && decodeSibling(payload);
+    if (sibling) found.push({ ...sibling, slot, dot: dotOf((parseKey(store.read(slot).key) as RecordKey).rest) });
+  }
+  return found.sort((a, b) =>
+    a.dot.writer < b.dot.writer ? -1 : a.dot.writer > b.dot.writer ? 1 : a.dot.sequence - b.dot.sequence,
+  );
+}
+
+/** Those that no other one has overwritten. */
+function visible(siblings: readonly Sibling[]): Sibling[] {
+  const seen = new Map<string, number>();
+  for (const { vector } of siblings) {
+    for (const [writer, sequence] of vector) seen.set(writer, Math.max(seen.get(writer) ?? 0, sequence));
+  }
+  return siblings.filter(({ dot }) => (seen.get(dot.writer) ?? 0) < dot.sequence);
+}
+
+/** The vector of a value that replaces these, the latest writers first. */
+function vectorAfter(siblings: readonly Sibling[]): [writer: string, sequence: number][] {
+  const vector = new Map<string, number>();
+  const dots = siblings.map(({ dot }) => [dot.writer, dot.sequence] as const);
+  for (const [writer, sequence] of [...dots, ...siblings.flatMap((sibling) => [...sibling.vector])])
+    vector.set(writer, Math.max(vector.get(writer) ?? 0, sequence));
+  return [...vector].slice(0, Math.max(VECTOR_MAX, siblings.length));
+}
+
+/**
+ * The values that a register has lost and gained by a change of one record, which the store has just made. Copies.
+ * `previous` is the payload that the record had.
+ */
+export function registerChangeOf(
+  store: MapStore,
+  key: RecordKey,
+  previous: Uint8Array | undefined,
+): { readonly lost: Uint8Array[]; readonly gained: Uint8Array[] } {
+  const dot = dotOf(key.rest);
+  const now = siblingsOf(store, key.group);
+  const others = now.filter((sibling) => sibling.dot.writer !== dot.writer || sibling.dot.sequence !== dot.sequence);
+  const replaced = previous && decodeSibling(previous);
+  const [before, after] = [visible(replaced ? [...others, { ...replaced, slot: -1, dot }] : others), visible(now)];
+  const only = (these: Sibling[], those: Sibling[]): Uint8Array[] =>
+    these.filter((sibling) => !those.includes(sibling)).map(({ value }) => value.slice());
+  return { lost: only(before, after), gained: only(after, before) };
+}
+
+function encodeSibling(vector: readonly (readonly [string, number])[], value: Uint8Array): Uint8Array {
   const out = new MessageWriter(value.length + 16);
-  out.varint(vector.size);
+  out.varint(vector.length);
   for (const [writer, sequence] of vector) {
     const bytes = bytesOf(writer);
     out.varint(bytes.length);

@@ -1,15 +1,20 @@
 import { bytesOf, jsonIn, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, MS, readOptions } from '../util/options.ts';
+import { type MapChange, MapChanges } from './changes.ts';
 import { Counter, MapSet, MultiRegister } from './crdts.ts';
 import type { StateEntry } from './reconcile/port.ts';
+import type { Synced } from './replication/catch-up.ts';
 import type { ExchangeReport } from './replication/exchanges.ts';
-import type { Replica, ReplicaStats } from './replication/replica.ts';
+import type { Replica } from './replication/replica.ts';
+import type { ReplicaStats } from './replication/replica-stats.ts';
 import { checkLength } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
 import { nodeOf, parseKey, recordKey, SPACE, type Space } from './store/record.ts';
 import { type RestoredSnapshot, restoreSnapshot, snapshotChunks } from './store/snapshot.ts';
-import type { StoreChange, StoreConflict, StoreStats } from './store/store-types.ts';
+import type { StoreConflict, StoreStats } from './store/store-types.ts';
+
+export type { MapChange };
 
 const NO_GROUP = new Uint8Array(0);
 const TTL_MAX_MS = 31_536_000_000_000;
@@ -24,26 +29,6 @@ export interface SetOptions {
 export interface SnapshotOptions {
   /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
   readonly keys?: Iterable<string> | undefined;
-}
-
-/** A change in a map. */
-export interface MapChange {
-  /** 'expire': its time to live is over, or its owner is gone. */
-  readonly type: 'set' | 'delete' | 'expire';
-  /** What has changed: a key of the map, a key in an owner's namespace, or a counter, set or register. */
-  readonly space: 'shared' | 'own' | 'counter' | 'set' | 'register';
-  /** The key, or the name of the counter, set or register. */
-  readonly key: string;
-  /** The owner of the namespace; undefined unless `space` is 'own'. */
-  readonly owner: string | undefined;
-  /** The new value; undefined unless `type` is 'set'. For a set, the element. */
-  readonly value: Uint8Array | undefined;
-  /** The old value. */
-  readonly previous: Uint8Array | undefined;
-  /** The node that wrote it. */
-  readonly node: string;
-  /** True when this node made the change. */
-  readonly isLocal: boolean;
 }
 
 /** Two nodes have written the same key without knowing of each other's write. */
@@ -66,7 +51,7 @@ export type ConflictHandler = (conflict: MapConflict) => Uint8Array | undefined;
 export interface MapStats extends StoreStats, ReplicaStats {
   /** Number of records, tombstones included. */
   readonly records: number;
-  /** Number of tombstones. */
+  /** Number of tombstones and expired values that wait to be collected. */
   readonly tombstones: number;
   /** Number of dormant tombstones. */
   readonly dormant: number;
@@ -102,6 +87,17 @@ export interface MapRecord {
   readonly at: number;
 }
 
+/** What a map needs of its Replicator. */
+interface MapNode {
+  /** Ms on a clock that never jumps. */
+  now(): number;
+  wake(): void;
+  /** The map was closed. */
+  forget(): void;
+  /** The value that a conflict handler has returned could not be written. */
+  mergeRefused(key: string, error: HearsayError): void;
+}
+
 /**
  * A map that every node reads and writes locally, and that becomes the same on all nodes; see
  * docs/maps.md. All methods are synchronous, because nothing waits for other nodes.
@@ -110,31 +106,25 @@ export class ReplicatedMap {
   readonly name: string;
   /** Called for every accepted record before anybody else sees it. For checkers. */
   observer: ((entry: StateEntry, isLocal: boolean) => void) | undefined;
+  /** @internal For the replicator. */
+  readonly changes: MapChanges;
   readonly #store: MapStore;
   readonly #replica: Replica;
-  readonly #now: () => number;
-  readonly #forget: () => void;
-  readonly #wake: () => void;
+  readonly #node: MapNode;
   /** The handlers, each with a function that says whether it is listening. */
   readonly #changeHandlers = new Map<(change: MapChange) => void, () => boolean>();
   #conflictHandler: ConflictHandler | undefined;
   #isClosed = false;
 
-  /** `now` returns ms on a clock that never jumps. Created by a Replicator. */
-  constructor(
-    name: string,
-    store: MapStore,
-    replica: Replica,
-    now: () => number,
-    wake: () => void,
-    forget: () => void,
-  ) {
+  /** Created by a Replicator. */
+  constructor(name: string, store: MapStore, replica: Replica, node: MapNode) {
     this.name = name;
     this.#store = store;
     this.#replica = replica;
-    this.#now = now;
-    this.#wake = wake;
-    this.#forget = forget;
+    this.#node = node;
+    this.changes = new MapChanges(store, (change) => {
+      for (const handler of this.#changeHandlers.keys()) handler(change);
+    });
   }
 
   /** A copy of the value; undefined when there is none. */
@@ -160,10 +150,9 @@ export class ReplicatedMap {
     this.set(key, jsonOf(value), options);
   }
 
-  /** Deletes a key. Returns false when it does not exist. */
+  /** Deletes a key, also a value that has not arrived here yet. Returns false when this replica had none. */
   delete(key: string): boolean {
-    this.#assertOpen();
-    return this.#store.remove(recordKey(SPACE.shared, NO_GROUP, bytesOf(key)));
+    return this.#delete(SPACE.shared, NO_GROUP, key);
   }
 
   /**
@@ -228,10 +217,7 @@ export class ReplicatedMap {
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
-    delete: (key: string): boolean => {
-      this.#assertOpen();
-      return this.#store.remove(recordKey(SPACE.own, this.#nodeBytes, bytesOf(key)));
-    },
+    delete: (key: string): boolean => this.#delete(SPACE.own, this.#nodeBytes, key),
     entries: (): IterableIterator<[key: string, value: Uint8Array]> => this.of(this.#store.node).entries(),
   } as const;
 
@@ -292,22 +278,27 @@ export class ReplicatedMap {
   /** Compares with a member now. `report` is called with the result. */
   exchange(member: string, report?: (report: ExchangeReport) => void): void {
     this.#assertOpen();
-    this.#replica.exchange(this.#now(), member, report);
+    this.#replica.exchange(this.#node.now(), member, report);
   }
 
   /**
    * Calls `done` when this copy was compared with three members since it was opened, or with all when there
    * are fewer. Its argument is their number, 0 when this node is alone.
    */
-  synced(done: (compared: number) => void): void {
+  synced(done: Synced): void {
     this.#assertOpen();
     this.#replica.synced(done);
-    this.#wake();
+    this.#node.wake();
   }
 
   /** Known members that share the map, without this node. */
   get peers(): readonly string[] {
-    return this.#replica.peers;
+    return this.#replica.peers(this.#node.now());
+  }
+
+  /** True for a live member that has this map, or could have opened it a moment ago. */
+  mayShare(member: string): boolean {
+    return this.#replica.mayShare(member);
   }
 
   /** The number of records and a sum of 64 bits. Equal on two nodes with the same records. */
@@ -338,8 +329,8 @@ export class ReplicatedMap {
       ...this.#store.stats,
       ...this.#replica.stats,
       records: this.#store.table.size,
-      tombstones: this.#store.tombstones,
-      dormant: this.#store.dormants.size,
+      tombstones: this.#store.tombstones.size,
+      dormant: this.#store.tombstones.dormants.size,
       bytes: this.#store.table.bytes,
       rumorsWaiting: this.#replica.spreader.waiting,
       rumorsDropped: this.#replica.spreader.dropped,
@@ -359,9 +350,10 @@ export class ReplicatedMap {
    */
   restore(bytes: Uint8Array): RestoredSnapshot {
     this.#assertOpen();
-    const { latestMs, ...restored } = restoreSnapshot(this.#store, this.name, this.#now(), bytes);
-    const replica = this.#replica;
-    if (latestMs > 0) replica.restoredMs = Math.min(replica.restoredMs || latestMs, latestMs);
+    const { latestMs, ...restored } = restoreSnapshot(this.#store, this.name, this.#node.now(), bytes);
+    this.#replica.noteRestored(this.#node.now(), latestMs);
+    this.#node.wake();
+    this.changes.deliver();
     return restored;
   }
 
@@ -373,15 +365,15 @@ export class ReplicatedMap {
     this.#replica.hold();
     return () => {
       if (this.#isClosed) return;
-      this.#replica.release(this.#now());
-      this.#wake();
+      this.#replica.release(this.#node.now());
+      this.#node.wake();
     };
   }
 
   /** True when this copy knows of all deletions since the oldest restored snapshot was taken. */
   get knowsDeletionsSinceSnapshot(): boolean {
     const { restoredMs } = this.#replica;
-    return restoredMs === 0 || this.#replica.historyMs(this.#now()) <= restoredMs;
+    return restoredMs === 0 || this.#replica.historyMs(this.#node.now()) <= restoredMs;
   }
 
   get isClosed(): boolean {
@@ -392,8 +384,8 @@ export class ReplicatedMap {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#replica.close(this.#now());
-    this.#forget();
+    this.#replica.close(this.#node.now());
+    this.#node.forget();
   }
 
   /** For the replicator. */
@@ -403,26 +395,23 @@ export class ReplicatedMap {
   }
 
   /** For the replicator. */
-  changed(change: StoreChange): void {
-    if (this.#changeHandlers.size === 0) return;
-    const public_ = toMapChange(change);
-    for (const handler of this.#changeHandlers.keys()) handler(public_);
-  }
-
-  /** For the replicator. */
   conflicted({ key, winner, loser, isOurs }: StoreConflict): void {
     const text = textOf(key);
     const side = ({ payload, node }: StoreConflict['winner']) => ({ value: payload, node });
-    const merged = this.#conflictHandler?.({ key: text, winner: side(winner), loser: side(loser) });
-    // Write it later, after the present record is stored.
-    if (merged && isOurs) this.#merges.push([text, merged]);
+    this.changes.defer(() => {
+      const merged = this.#conflictHandler?.({ key: text, winner: side(winner), loser: side(loser) });
+      if (merged && isOurs && !this.#isClosed) this.#writeMerged(text, merged);
+    });
   }
 
-  readonly #merges: [key: string, value: Uint8Array][] = [];
-
-  /** For the replicator: writes the values that conflict handlers have returned. */
-  writeMerged(): void {
-    for (const [key, value] of this.#merges.splice(0)) if (!this.#isClosed) this.set(key, value);
+  /** No call of the program is running, so an error has nowhere to go. */
+  #writeMerged(key: string, value: Uint8Array): void {
+    try {
+      this.set(key, value);
+    } catch (error) {
+      if (!(error instanceof HearsayError)) throw error;
+      this.#node.mergeRefused(key, error);
+    }
   }
 
   get #nodeBytes(): Uint8Array {
@@ -454,44 +443,21 @@ export class ReplicatedMap {
     this.#store.write(recordKey(space, group, keyBytes), bytes, ttlMs === 0 ? 0 : this.#store.wallMs + ttlMs);
   }
 
+  #delete(space: Space, group: Uint8Array, key: string): boolean {
+    this.#assertOpen();
+    const keyBytes = bytesOf(key);
+    const whole = recordKey(space, group, keyBytes);
+    const hasValue = this.#store.get(whole) !== undefined;
+    // Only a shared key can have a value on its way, and only one that set() would accept.
+    const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
+    if (hasValue || mayArrive) this.#store.remove([whole]);
+    return hasValue;
+  }
+
   #assertOpen(): void {
     if (this.#isClosed)
       throw new HearsayError('ERR_MAP_CLOSED', `map ${JSON.stringify(this.name)} was closed; open it again`);
   }
-}
-
-const SPACE_NAMES: Record<number, MapChange['space']> = {
-  [SPACE.shared]: 'shared',
-  [SPACE.own]: 'own',
-  [SPACE.counter]: 'counter',
-  [SPACE.set]: 'set',
-  [SPACE.register]: 'register',
-};
-
-function toMapChange({ key, type, payload, previous, node, isLocal }: StoreChange): MapChange {
-  const { space } = key;
-  const isKeyed = space === SPACE.shared || space === SPACE.own;
-  const element = space === SPACE.set ? MapSet.elementIn(key.rest.slice()) : undefined;
-  return {
-    type,
-    space: SPACE_NAMES[space] as MapChange['space'],
-    key: isKeyed ? textOf(key.rest) : key.groupText,
-    owner: space === SPACE.own ? key.groupText : undefined,
-    value:
-      element && type === 'set'
-        ? element
-        : payload && space === SPACE.register
-          ? MultiRegister.valueIn(payload)
-          : payload,
-    previous:
-      element && type !== 'set'
-        ? element
-        : previous && space === SPACE.register
-          ? MultiRegister.valueIn(previous)
-          : previous,
-    node,
-    isLocal,
-  };
 }
 
 /** UTF-8 has no form for half of a surrogate pair, so different keys would become the same one. */

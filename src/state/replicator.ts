@@ -4,18 +4,18 @@ import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
 import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
-import { type MapOptions, resolveMapOptions } from './map-options.ts';
-import type { StateEntry } from './reconcile/port.ts';
+import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
 import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
+import { DIRECTORY, DIRECTORY_LIMITS, DIRECTORY_OPTIONS, MapDirectory } from './replication/map-directory.ts';
 import type { Peer } from './replication/peers.ts';
 import { type PeerChange, Replica } from './replication/replica.ts';
-import { checkLimits } from './store/limits.ts';
+import type { Announced } from './replication/replica-peers.ts';
+import { checkLimits, type MapLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
 import { generationOf, nodeOf } from './store/record.ts';
-import type { StoreChange, StoreConflict } from './store/store-types.ts';
 
 /** Maximum size in bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
@@ -31,7 +31,21 @@ export interface StateMessage {
   readonly id: number;
 }
 
-export interface ReplicatorOptions {
+/** What an operator has to know. */
+export interface MapProblems {
+  /** Called for each write that was refused because its writer's clock is too far ahead. */
+  readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
+  /** Called while the maps use the other members' time, because this machine's clock is `errorMs` ahead. */
+  readonly clockOutvoted?: (errorMs: number) => void;
+  /** Called when a member has maps, but its version cannot share them with ours. */
+  readonly cannotShare?: (node: string) => void;
+  /** Called when a value was dropped that no call of the program has written. `what` names it and the reason. */
+  readonly valueRefused?: (map: string, what: string) => void;
+  /** Called when this node leaves, and no other member has taken the shared values of a map. */
+  readonly notHandedOver?: (map: string, values: number) => void;
+}
+
+export interface ReplicatorOptions extends MapProblems {
   /** Name of this node. */
   readonly node: string;
   /** Time for pauses, the `nowMs` of all methods: integer ms on a clock that neither jumps nor goes back. */
@@ -47,14 +61,8 @@ export interface ReplicatorOptions {
   readonly seed: number;
   /** Called when there is something to do: call poll() and work(). */
   readonly wake: () => void;
-  /** Called for each write that was refused because its writer's clock is too far ahead. */
-  readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
-  /** Called while the maps use the other members' time, because this machine's clock is `errorMs` ahead. */
-  readonly clockOutvoted?: (errorMs: number) => void;
   /** Called when a node that is no peer has written a record, in a map that it opened at `openedMs`. */
   readonly metWriter?: (node: string, openedMs: number) => void;
-  /** Called when a member has maps, but its version cannot share them with ours. */
-  readonly cannotShare?: (node: string) => void;
 }
 
 interface OpenMap {
@@ -77,6 +85,8 @@ export class Replicator {
   /** Streams whose result is needed, and the replicas that wait for it. */
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
+  /** Opened with the first map. */
+  #directory: MapDirectory | undefined;
   #lastId = 0;
   /** True once a peer compares checksums on the ring. */
   #hasRing = false;
@@ -115,6 +125,8 @@ export class Replicator {
 
   /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
   open(name: string, options: MapOptions = {}): ReplicatedMap {
+    if (name === DIRECTORY)
+      throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
     const known = this.#maps.get(name);
     if (known) return known.map;
     const nameBytes = bytesOf(name);
@@ -124,59 +136,93 @@ export class Replicator {
         `map: expected a name of 1 to ${MAP_NAME_BYTES_MAX} bytes, got ${nameBytes.length}`,
       );
     }
-    const resolved = resolveMapOptions(options);
-    const { node, now, wallMs, seed, wake, clockRefused } = this.#options;
+    const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
+    const seed = (this.#options.seed ^ hash(name)) >>> 0;
+    // With the same seed both send their first records at the same moment, so that these share a packet.
+    this.#directory ??= this.#openDirectory(seed);
+    const directory = this.#directory;
+    const id = mapIdAt(prefixOf(name), 0);
+    directory.announce(id, true);
+    const announced: Announced = (peer) => (peer.announces ? directory.openedMs(peer.name, id) : undefined);
+    return this.#open(name, resolved, limits, seed, announced, () => directory.announce(id, false));
+  }
+
+  #openDirectory(seed: number): MapDirectory {
+    const announced: Announced = (peer) => (peer.announces ? 0 : Number.POSITIVE_INFINITY);
+    const map = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, seed, announced, () => {});
+    map.onChange(({ owner = '' }) => {
+      const peer = this.#peers.get(owner);
+      if (!peer) return;
+      for (const open of this.#maps.values())
+        if (open.map !== map) open.replica.notePeers(this.#options.now(), [[peer, peer]]);
+    });
+    return new MapDirectory(map.store);
+  }
+
+  #open(
+    name: string,
+    options: ResolvedMapOptions,
+    limits: MapLimits,
+    seed: number,
+    announced: Announced,
+    closed: () => void,
+  ): ReplicatedMap {
+    const { node, now, wallMs, wake, clockRefused, valueRefused } = this.#options;
     const nowMs = now();
-    const listeners: Listeners = { changed: undefined, conflicted: undefined, taken: undefined };
-    let replica: Replica | undefined;
     const store = new MapStore({
       node,
       generation: wallMs(),
       wallMs: () => this.#clock.wallMs(),
-      hashKey: hashKeyOf(name, resolved.secret),
+      hashKey: hashKeyOf(name, options.secret),
       kernel: this.#options.kernel,
-      limits: checkLimits(options.limits),
-      driftMaxMs: resolved.driftMaxMs,
-      dormantMax: resolved.dormantMax,
-      retentionMs: resolved.collector.retentionMs,
-      isWatched: () => listeners.changed !== undefined && map.isWatched,
-      changed: (change) => listeners.changed?.(change),
-      conflicted: (conflict) => listeners.conflicted?.(conflict),
+      limits,
+      driftMaxMs: options.driftMaxMs,
+      dormantMax: options.dormantMax,
+      retentionMs: options.collector.retentionMs,
+      isWatched: () => map.isWatched,
+      changed: (change) => map.changes.note(change),
+      written: () => map.changes.deliver(),
+      conflicted: (conflict) => map.conflicted(conflict),
+      full: (limit) => valueRefused?.(name, `a value of another member, which exceeds its limit ${limit}`),
       taken: (entry, isLocal) => {
-        if (isLocal && !entry.writer.endsWith('!')) replica?.noteWrite();
+        if (!isLocal) replica.noteRecord(replica.spreader.arrival?.nowMs ?? now(), entry);
         if (!isLocal && entry.sequence === 1) this.#noteWriter(entry.writer);
-        listeners.taken?.(entry, isLocal);
+        map.observer?.(entry, isLocal);
       },
       clockRefused: (writer, aheadMs) => {
-        if (this.#clock.doubt(now())) clockRefused?.(name, writer, aheadMs);
+        // The warning names a map that the program knows.
+        if (this.#clock.doubt(now()) && name !== DIRECTORY) clockRefused?.(name, writer, aheadMs);
       },
       fresh: (slot, isLocal) => {
-        replica?.spreader.add(slot, isLocal);
+        replica.spreader.add(slot, isLocal);
         wake();
       },
     });
     if (this.#clock.isConfirmed) store.restamper.settle(true);
-    const prng = new Prng((seed ^ hash(name)) >>> 0);
-    const prefix = concatBytes([Uint8Array.of(nameBytes.length), nameBytes]);
-    replica = new Replica(
+    const prefix = prefixOf(name);
+    const replica: Replica = new Replica(
       nowMs,
       store,
-      { clock: this.#clock, peers: this.#peers },
-      resolved,
-      prng,
+      { clock: this.#clock, peers: this.#peers, announced },
+      options,
+      new Prng(seed),
       (peers, kind, body, isReliable, ticket, isDense) => {
-        const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
+        const id = ticket === 0 ? 0 : this.#idOf(replica, ticket);
         const bytes = messageOf(prefix, kind, body);
         for (const to of peers) this.#push({ to, bytes, isReliable, isDense, id });
       },
     );
-    const map = new ReplicatedMap(name, store, replica, now, wake, () => {
-      this.#maps.delete(name);
-      if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
+    const map: ReplicatedMap = new ReplicatedMap(name, store, replica, {
+      now,
+      wake,
+      forget: () => {
+        this.#maps.delete(name);
+        if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
+        closed();
+      },
+      mergeRefused: (key, { message }) =>
+        valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });
-    listeners.changed = (change) => map.changed(change);
-    listeners.conflicted = (conflict) => map.conflicted(conflict);
-    listeners.taken = (entry, isLocal) => map.observer?.(entry, isLocal);
     this.#maps.set(name, { map, replica, prefix });
     replica.notePeers(
       nowMs,
@@ -239,7 +285,7 @@ export class Replicator {
     const open = this.#maps.get(recurringText(message, 1, 1 + length));
     if (open) {
       open.replica.receive(nowMs, from, body);
-      open.map.writeMerged();
+      open.map.changes.deliver();
       return;
     }
     this.stats.unknownMaps++;
@@ -268,14 +314,14 @@ export class Replicator {
     for (const { replica } of this.#maps.values()) replica.tick(nowMs);
   }
 
-  /** Does a piece of work, at most some ms. Returns false when there is none. */
+  /** Does a piece of work, at most some ms, and reports the changes so far. Returns false when there is none. */
   work(nowMs: number): boolean {
     let hasMore = false;
     for (const open of this.#maps.values()) {
       const { map, prefix, replica } = open;
       hasMore = replica.work(nowMs) || hasMore;
-      map.writeMerged();
-      if (!this.#hasRing || replica.checksum === open.checksum) continue;
+      map.changes.deliver();
+      if (map.isClosed || !this.#hasRing || replica.checksum === open.checksum) continue;
       open.checksum = replica.checksum;
       this.#note('', NOTE.checksum, concatBytes([prefix, wordBytes(open.checksum)]));
     }
@@ -287,22 +333,26 @@ export class Replicator {
     return this.#outgoing.shift();
   }
 
-  /** Calls `done` when each map has handed its writes to another member, or has failed to. */
-  handOver(nowMs: number, done: () => void): void {
+  /** Calls `done` when each map has been handed to another member, or that has failed. See HandoverRequest. */
+  handOver(nowMs: number, idleMs: number, hasCompany: () => boolean, done: () => void): void {
     let left = this.#maps.size + 1;
     const step = (): void => {
       if (--left === 0) done();
     };
-    for (const { replica } of this.#maps.values()) replica.handOver(nowMs, step);
+    for (const [name, { replica }] of this.#maps) {
+      const finish = (isTaken: boolean): void => {
+        const { sharedValues } = replica.store.capacity;
+        if (!isTaken && sharedValues > 0 && hasCompany()) this.#options.notHandedOver?.(name, sharedValues);
+        step();
+      };
+      replica.handOver(nowMs, { idleMs, hasCompany, done: finish });
+    }
     step();
   }
 
   /** Ends everything that is running. Maps can still be read. */
-  close(nowMs: number): void {
-    for (const { map, replica } of this.#maps.values()) {
-      replica.close(nowMs);
-      map.close();
-    }
+  close(): void {
+    for (const { map } of this.#maps.values()) map.close();
   }
 
   #noteWriter(writer: string): void {
@@ -325,6 +375,12 @@ export class Replicator {
   }
 }
 
+/** A map's name behind its length. */
+function prefixOf(name: string): Uint8Array {
+  const bytes = bytesOf(name);
+  return concatBytes([Uint8Array.of(bytes.length), bytes]);
+}
+
 function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Array {
   if (kind === RECORDS) return concatBytes([Uint8Array.of(0, NOTE.records, 0), prefix, body]);
   const parts = [prefix, Uint8Array.of(kind), body];
@@ -335,12 +391,6 @@ function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Arr
 function asBody(note: Uint8Array): Uint8Array {
   const end = 1 + (note[0] ?? 0);
   return concatBytes([note.subarray(0, end), Uint8Array.of(RECORDS), note.subarray(end)]);
-}
-
-interface Listeners {
-  changed: ((change: StoreChange) => void) | undefined;
-  conflicted: ((conflict: StoreConflict) => void) | undefined;
-  taken: ((entry: StateEntry, isLocal: boolean) => void) | undefined;
 }
 
 /**

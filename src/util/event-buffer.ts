@@ -1,20 +1,34 @@
+import { Fifo } from './fifo.ts';
+
 /** Default for `capacityBytes`. */
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
+
+/** @internal What a buffer needs to tell a slow consumer from one that has not had its turn yet. */
+export interface Consumer {
+  /** Calls `run` after the consumer's promises have settled. */
+  soon(run: () => void): void;
+  /** Called when the buffer first drops an entry. */
+  fellBehind(capacity: number): void;
+}
 
 /**
  * A bounded queue between a producer that cannot wait and a slower consumer: `cluster.events()`,
  * `map.subscribe()`. When it is full, it drops and counts the oldest entry, because newer entries are worth
- * more.
+ * more. A consumer that was waiting when a burst began gets its turn before anything is dropped.
  */
 export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;
   readonly #capacityBytes: number;
   readonly #bytesOf: (item: T) => number;
-  readonly #items: T[] = [];
+  #items = new Fifo<T>();
   #bytes = 0;
   readonly #onClose: () => void;
   #waiting: ((result: IteratorResult<T>) => void)[] = [];
   #closed = false;
+  /** 'ready': the consumer has taken all entries since it last fell behind. 'burst': they exceed the capacity. */
+  #pace: 'behind' | 'ready' | 'burst' = 'behind';
+  /** @internal Without it, a burst gets no more room. */
+  consumer: Consumer | undefined;
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
 
@@ -36,19 +50,32 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     if (this.#closed) return;
     const waiter = this.#waiting.shift();
     if (waiter) {
+      if (this.#pace === 'behind') this.#pace = 'ready';
       waiter({ value: item, done: false });
       return;
     }
-    const bytes = this.#bytesOf(item);
-    while (
-      this.#items.length >= this.#capacity ||
-      (this.#items.length > 0 && this.#bytes + bytes > this.#capacityBytes)
-    ) {
-      this.#shift();
-      this.dropped++;
-    }
     this.#items.push(item);
-    this.#bytes += bytes;
+    this.#bytes += this.#bytesOf(item);
+    if (!this.#isOverfull || this.#pace === 'burst') return;
+    if (this.#pace === 'behind' || !this.consumer) this.#dropExcess();
+    else {
+      this.#pace = 'burst';
+      this.consumer.soon(() => {
+        this.#pace = this.#isOverfull ? 'behind' : 'ready';
+        this.#dropExcess();
+      });
+    }
+  }
+
+  get #isOverfull(): boolean {
+    return this.#items.size > this.#capacity || (this.#items.size > 1 && this.#bytes > this.#capacityBytes);
+  }
+
+  #dropExcess(): void {
+    while (this.#isOverfull) {
+      this.#shift();
+      if (this.dropped++ === 0) this.consumer?.fellBehind(this.#capacity);
+    }
   }
 
   /** Ends the iteration after the buffered entries have been read. */
@@ -70,7 +97,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
 
   /** Ends the iteration and discards the buffered entries. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<T>> {
-    this.#items.length = 0;
+    this.#items = new Fifo();
     this.#bytes = 0;
     this.close();
     return Promise.resolve({ value: undefined, done: true });

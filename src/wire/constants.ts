@@ -98,6 +98,8 @@ export const WATCH_BIT = 0x4000;
 export const REPAIR_BIT = 0x2000;
 /** The bit among a member's layers that says: it reads batches (wire/batch.ts), and accepts links of every kind. */
 export const MESSAGING_BIT = 0x1000;
+/** The bit among a member's layers that says: it announces which maps it has open (protocol §25). */
+export const MAPS_BIT = 0x0800;
 /** The id of the layer that says: it accepts links. */
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */

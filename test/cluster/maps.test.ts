@@ -1,5 +1,6 @@
 // @module-tag slow
 // Replicated maps on real sockets.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -26,6 +27,23 @@ async function until(map: ClusterMap, condition: () => boolean): Promise<void> {
 }
 
 describe.each(['worker', 'inline'] as const)('a map of a cluster on thread %s', (thread) => {
+  it('runs a listener in the async context of its own write, or in none', async () => {
+    const [a, b] = (await startNodes(['a', 'b'], { thread })).map((node) => node.map('m'));
+    const request = new AsyncLocalStorage();
+    const contexts = new Map();
+    a.on('change', ({ type, key }) => contexts.set(`${type} ${key}`, request.getStore()));
+    // This write arms the timer that finds its expiry, and begins the exchange that brings the other one.
+    request.run('mine', () => a.set('local', 'v', { ttlMs: 1000 }));
+    b.set('remote', 'v');
+    await request.run('mine', () => a.synced());
+    await until(a, () => contexts.size === 3);
+    expect(Object.fromEntries(contexts)).toStrictEqual({
+      'set local': 'mine',
+      'set remote': undefined,
+      'expire local': undefined,
+    });
+  });
+
   it('a replicated map spreads its writes, repairs missing ones, and can be found by name', async () => {
     const nodes = await startNodes(['a', 'b', 'c'], { thread });
     const maps = nodes.map((node) => node.map('services', { antiEntropyIntervalMs: 500 }));

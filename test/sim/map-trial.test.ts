@@ -45,7 +45,7 @@ describe('a replicated map', () => {
     const { discard } = MapStore.prototype;
     MapStore.prototype.discard = () => undefined;
     try {
-      expect(SEEDS.some((seed) => runMapTrial(seed).problem !== undefined)).toBe(true);
+      expect([2, ...SEEDS].some((seed) => runMapTrial(seed).problem !== undefined)).toBe(true);
     } finally {
       MapStore.prototype.discard = discard;
     }

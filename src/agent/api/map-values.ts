@@ -1,4 +1,4 @@
-import type { Cluster, ClusterMap } from '../../index.ts';
+import type { Cluster, ClusterMap, HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
@@ -97,7 +97,8 @@ class ProgramMaps {
     const map = this.#cluster.map(name);
     const isSynced = await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).then(
       () => true,
-      () => false,
+      // What has arrived is all that is left, and an operator must be able to repair it.
+      (error: HearsayError) => error.code === 'ERR_MAP_INCOMPLETE',
     );
     if (isNew && map.peers.length === 0) {
       map.close();

@@ -1,6 +1,10 @@
-import { EventBuffer } from '../../util/event-buffer.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { WarningCode } from '../../util/errors.ts';
+import { type Consumer, EventBuffer } from '../../util/event-buffer.ts';
 import { eventsArguments } from '../input/arguments.ts';
 import { type ClusterEvent, type DiagnosticsChannels, dataBytes, eventChannel } from './events.ts';
+
+type Warn = (code: WarningCode, fields: object, message: string) => void;
 
 /** The readers of events(), and the diagnostics channel. */
 export class EventStreams {
@@ -12,7 +16,7 @@ export class EventStreams {
   }
 
   /** Opens a buffer for one reader. With `isOver` it ends at once. */
-  open(options: unknown, isOver: boolean): EventBuffer<ClusterEvent> {
+  open(options: unknown, isOver: boolean, clock: Clock, warn: Warn): EventBuffer<ClusterEvent> {
     const { signal, capacity } = eventsArguments(options);
     const close = (): void => buffer.close();
     const onClose = (): void => {
@@ -20,6 +24,7 @@ export class EventStreams {
       signal?.removeEventListener('abort', close);
     };
     const buffer = new EventBuffer<ClusterEvent>(capacity, onClose, dataBytes);
+    buffer.consumer = consumerOf('events()', clock, warn);
     if (signal?.aborted || isOver) buffer.close();
     else {
       this.#buffers.add(buffer);
@@ -39,4 +44,17 @@ export class EventStreams {
   close(): void {
     for (const buffer of this.#buffers) buffer.close();
   }
+}
+
+/** The loop that reads an iterator of a cluster. `source` names the call that has returned it. */
+export function consumerOf(source: string, clock: Clock, warn: Warn): Consumer {
+  return {
+    soon: (run) => clock.soon(run),
+    fellBehind: (capacity) =>
+      warn(
+        'HEARSAY_EVENTS_DROPPED',
+        { source, capacity },
+        `the loop that reads ${source} has fallen behind, so the oldest events are dropped and counted in \`dropped\`; read the state again, and speed the loop up or raise \`capacity\``,
+      ),
+  };
 }

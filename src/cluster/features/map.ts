@@ -12,7 +12,7 @@ import type {
   SetOptions,
   SnapshotOptions,
 } from '../../state/replicated-map.ts';
-import type { ExchangeReport } from '../../state/replication/exchanges.ts';
+import { type ExchangeReport, NO_MAP } from '../../state/replication/exchanges.ts';
 import type { RestoredSnapshot } from '../../state/store/snapshot.ts';
 import { MAGIC, MAGIC_BYTES_MAX, newerVersionProblem } from '../../state/store/snapshot-version.ts';
 import { bytesEqual } from '../../util/bytes.ts';
@@ -21,8 +21,10 @@ import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
 import { PrefixIndex } from '../../util/prefix-index.ts';
+import { consumerOf } from '../events/event-streams.ts';
 import { checkEventNames, type EventNames } from '../input/mistakes.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
+import type { MapWarning } from './map-warnings.ts';
 
 const BUFFER_DEFAULT = 1024;
 /** Timeout of an exchange, ms. Normally the exchange ends by itself earlier. */
@@ -45,7 +47,8 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Maximum number of changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
+   * Maximum number of changes that wait for a slow consumer. Above this the oldest are dropped and counted in `dropped`,
+   * with a warning. A loop whose body does not wait gets every change. Default 1,024.
    */
   readonly capacity?: number | undefined;
 }
@@ -78,6 +81,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #map: ReplicatedMap;
   readonly #clock: Clock;
   readonly #buffers = new PrefixIndex<EventBuffer<MapChange>>();
+  readonly #warn: MapWarning;
   readonly #forget: () => void;
   #handler: ConflictHandler | undefined;
   /** Ends the waiting calls of synced(). */
@@ -86,11 +90,12 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   #disk: Promise<unknown> = Promise.resolve();
 
   /** @internal Created by Cluster.map(). */
-  constructor(map: ReplicatedMap, clock: Clock, forget: () => void) {
+  constructor(map: ReplicatedMap, clock: Clock, warn: MapWarning, forget: () => void) {
     super();
     checkEventNames('a map', this, { change: true, conflict: true } satisfies EventNames<ClusterMapEvents>);
     this.#map = map;
     this.#clock = clock;
+    this.#warn = warn;
     this.#forget = forget;
     map.onChange(
       (change) => this.#emitChange(change),
@@ -135,7 +140,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#map.setJson(key, value, options);
   }
 
-  /** Deletes a key. Returns false when it does not exist. */
+  /** Deletes a key, also an earlier value that has not arrived here yet. Returns false when this replica had none. */
   delete(key: string): boolean {
     return this.#map.delete(key);
   }
@@ -233,6 +238,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
       },
       ({ value }) => value?.length ?? 0,
     );
+    buffer.consumer = consumerOf(`subscribe() of map ${JSON.stringify(this.name)}`, this.#clock, this.#warn);
     if (signal?.aborted || this.#map.isClosed) buffer.close();
     else {
       this.#buffers.add(prefix, buffer);
@@ -246,19 +252,22 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * of this name shares the map, and with ERR_TIMEOUT.
    */
   async exchange(member: string): Promise<ExchangeReport> {
-    if (!this.#map.peers.includes(member)) {
-      throw new HearsayError(
+    const unknown = (): HearsayError =>
+      new HearsayError(
         'ERR_MEMBER_UNKNOWN',
         `member: expected one that shares map ${JSON.stringify(this.name)} (${this.#map.peers.join(', ') || 'none yet'}), got ${JSON.stringify(member)}`,
       );
-    }
+    // A member that has just opened the map answers before its announcement arrives.
+    const isPeer = this.#map.peers.includes(member);
+    if (!isPeer && !this.#map.mayShare(member)) throw unknown();
     const report = new Promise<ExchangeReport>((resolve, reject) => {
       const forget = this.#clock.after(EXCHANGE_TIMEOUT_MS, () =>
         reject(new HearsayError('ERR_TIMEOUT', `exchange with ${member}: not over after ${EXCHANGE_TIMEOUT_MS} ms`)),
       );
       this.#map.exchange(member, (outcome) => {
         forget();
-        resolve(outcome);
+        if (!isPeer && outcome.problem === NO_MAP) reject(unknown());
+        else resolve(outcome);
       });
     });
     return this.#clock.during(report);
@@ -268,8 +277,9 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * Resolves when this node's copy is up to date after a start: it was compared with three other members
    * since the map was opened, or with all that share it when there are fewer. Resolves with their number.
    * When this node is alone, this is 0, at once; use `requireJoin` when it must not be alone. Members that do
-   * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, and
-   * with ERR_MAP_CLOSED when the map is closed in the meantime.
+   * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, with
+   * ERR_MAP_CLOSED when the map is closed in the meantime, and with ERR_MAP_INCOMPLETE when the last complete copy was
+   * lost in the middle of its transfer.
    */
   synced(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<number> {
     const { signal } = readOptions('map.synced()', options, { signal: AS_IS });
@@ -291,7 +301,9 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
           ),
         );
       if (signal?.aborted) return abort();
-      this.#map.synced((count) => finish(() => resolve(count)));
+      this.#map.synced((count, lostWith) =>
+        finish(() => (lostWith === undefined ? resolve(count) : reject(incomplete(this.name, lostWith)))),
+      );
       this.#waiting.add(close);
       signal?.addEventListener('abort', abort, { once: true });
     });
@@ -403,6 +415,13 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
 
 function closed(name: string): HearsayError {
   return new HearsayError('ERR_MAP_CLOSED', `map ${JSON.stringify(name)} was closed; open it again`);
+}
+
+function incomplete(name: string, member: string): HearsayError {
+  return new HearsayError(
+    'ERR_MAP_INCOMPLETE',
+    `map ${JSON.stringify(name)}: ${JSON.stringify(member)} was gone before it had sent its whole copy, and no other member has one; restore a snapshot, or go on with what has arrived`,
+  );
 }
 
 function failed(what: string, file: string, cause: unknown): HearsayError {

@@ -5,11 +5,12 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import { ClusterMap } from './map.ts';
+import type { MapWarning } from './map-warnings.ts';
 
 /** Maps that one member opens for leaves. */
 export const LENT_MAX = 16;
-/** How long a node that leaves waits for another member to take its last writes, ms. */
-const HAND_OVER_MS = 1000;
+/** How long a node that leaves waits for a member that takes nothing of its maps, ms. */
+const HAND_OVER_IDLE_MS = 2500;
 
 /**
  * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
@@ -17,13 +18,15 @@ const HAND_OVER_MS = 1000;
 export class ClusterMaps {
   readonly #driver: MapDriver;
   readonly #clock: Clock;
+  readonly #warn: MapWarning;
   readonly #maps = new Map<string, ClusterMap>();
   /** Names of those that only leaves use. */
   readonly #lent = new Set<string>();
 
-  constructor(driver: MapDriver, clock: Clock) {
+  constructor(driver: MapDriver, clock: Clock, warn: MapWarning) {
     this.#driver = driver;
     this.#clock = clock;
+    this.#warn = warn;
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
@@ -39,7 +42,9 @@ export class ClusterMaps {
       }
       return known;
     }
-    const map = new ClusterMap(this.#driver.open(name, options), this.#clock, () => this.#maps.delete(name));
+    const map = new ClusterMap(this.#driver.open(name, options), this.#clock, this.#warn, () =>
+      this.#maps.delete(name),
+    );
     this.#maps.set(name, map);
     return map;
   }
@@ -83,14 +88,14 @@ export class ClusterMaps {
   }
 
   /**
-   * Calls `leave` when another member has the last writes, which rumors may not have carried yet. That gets
-   * a part of the timeout, and `leave` the rest.
+   * Calls `leave` when other members have the maps. A handover without progress gets up to half of the timeout, and
+   * `leave` the rest. A transfer that makes progress may take longer.
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     const beganMs = this.#clock.now();
-    const limitMs = Math.min(HAND_OVER_MS, timeoutMs > 0 ? timeoutMs / 4 : HAND_OVER_MS);
-    const leftMs = (): number => timeoutMs && Math.max(1, Math.round(timeoutMs - (this.#clock.now() - beganMs)));
-    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(limitMs, () => resolve(leave(leftMs())))));
+    const idleMs = Math.min(HAND_OVER_IDLE_MS, timeoutMs > 0 ? timeoutMs / 2 : HAND_OVER_IDLE_MS);
+    const leftMs = (): number => Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#clock.now() - beganMs)));
+    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(idleMs, () => resolve(leave(leftMs())))));
   }
 
   stop(): void {

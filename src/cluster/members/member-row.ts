@@ -4,7 +4,7 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, REPAIR_BIT, type Status } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
@@ -80,6 +80,9 @@ export class MemberRow implements MemberInfo {
   get isRepaired(): boolean {
     return ((this.words[(this.profileAt + PROFILE.layers) >> 2] as number) & REPAIR_BIT) !== 0;
   }
+  get announcesMaps(): boolean {
+    return ((this.words[(this.profileAt + PROFILE.layers) >> 2] as number) & MAPS_BIT) !== 0;
+  }
 
   /** The offset of the profile in `bytes`. */
   get profileAt(): number {
@@ -115,7 +118,7 @@ export class MemberRow implements MemberInfo {
   /** A plain value. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
-    const { crashed, isConfirmed, isRepaired, statusSinceMs, startedMs } = this;
+    const { crashed, isConfirmed, isRepaired, announcesMaps, statusSinceMs, startedMs } = this;
     return {
       name,
       address,
@@ -129,6 +132,7 @@ export class MemberRow implements MemberInfo {
       replicates,
       unpacks,
       isRepaired,
+      announcesMaps,
       vsn,
       statusSinceMs,
       startedMs,

@@ -24,6 +24,8 @@ export interface MemberInfo {
   readonly unpacks: boolean;
   /** @internal It needs each change only once, because its ring neighbours repair what it misses. */
   readonly isRepaired?: boolean;
+  /** @internal It announces which maps it has open. */
+  readonly announcesMaps?: boolean;
   /** Protocol min, max, current; delegate min, max, current. */
   readonly vsn: readonly number[];
   /** When the status last changed, ms on the engine's clock. */

@@ -4,7 +4,7 @@ import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, REPAIR_BIT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
 import {
@@ -297,6 +297,7 @@ export class TableView {
       replicates: (ext & EXT.state) !== 0,
       unpacks: (ext & EXT.packed) !== 0,
       isRepaired: this.isRepaired(slot),
+      announcesMaps: (this.layers(slot) & MAPS_BIT) !== 0,
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
       startedMs: this.startedMs(slot),

@@ -1,3 +1,5 @@
+import { warn } from '../../cluster/events/logger.ts';
+import { mapWarnings } from '../../cluster/features/map-warnings.ts';
 import { MapDriver } from '../../driver/map-driver.ts';
 import { chooseBackend } from '../../kernels/backend.ts';
 import type { MapMail } from '../../layers/maps.ts';
@@ -22,6 +24,9 @@ export class SimMaps {
       kernel: chooseBackend(node.backend.name).mapRecords,
       seed,
       clock,
+      ...mapWarnings(node.name, clock, (code, fields, message) => {
+        if (node.logger) warn(node.logger, code, { cluster: node.name, ...fields }, message);
+      }),
       members: () => table.read(),
       member: (name) => table.find(name),
       announce: (done) =>

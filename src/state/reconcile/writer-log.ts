@@ -92,6 +92,10 @@ export class WriterLog implements WriterLogView {
     return this.#find(writer)?.version;
   }
 
+  names(): IterableIterator<string> {
+    return this.#writers.keys();
+  }
+
   versions(): WriterVersion[] {
     const versions: WriterVersion[] = [];
     for (const writer of this.#writers.values()) versions.push(writer.version);

@@ -10,6 +10,9 @@
  *   purgedWanted  checksum of the asker's deletion history u32
  *   purged        id of the hash key u32 | for how long the sender knows of all deletions, ms |
  *                 count, (place, time of the last deletion) ...; none when the checksums are equal
+ *   endsWanted    owners whose end the sender has not seen (owner-expiry.ts); only to a member with MAPS_BIT
+ *   ends          when these owners have ended
+ *   relayed       as rumors, for the receiver to send to all (spreader.ts); only to a member with MAPS_BIT
  *
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...
@@ -23,7 +26,18 @@
  * with bit 3 of the extension word get that, and only over streams. A short message that is alone goes as a packet, and
  * others in batches of about 256 KiB over streams.
  */
-export const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, purgedWanted: 6, purged: 7 } as const;
+export const BODY = {
+  rumors: 1,
+  want: 2,
+  exchange: 3,
+  unknown: 4,
+  repeated: 5,
+  purgedWanted: 6,
+  purged: 7,
+  endsWanted: 8,
+  ends: 9,
+  relayed: 10,
+} as const;
 
 /** In place of such a byte: rumors that every member gets once. They travel as NOTE.records. */
 export const RECORDS = 0xff;

@@ -1,69 +1,126 @@
 import type { Prng } from '../../util/prng.ts';
-import type { ExchangeReport } from './exchanges.ts';
+import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparisons.ts';
+import type { ReplicaPeers } from './replica-peers.ts';
 
-/** Number of members to compare with. One is not enough, because it may have started a moment ago too. */
-const MEMBERS = 3;
-/** When an exchange makes no progress for this long, ms, another member is asked beside it. */
-const STALLED_MS = 1000;
+/** A copy that has existed for this long, ms, itself or through those it was compared with, has found the others. */
+const ESTABLISHED_MS = 10_000;
+/** Copies that were opened within this time of each other, ms, are equally new. */
+const TOGETHER_MS = 1000;
+/** Members that are asked at once whether they have just opened the map. */
+const ASKED_AT_ONCE = 32;
 
-export interface CatchUpPort {
-  exchange(nowMs: number, peer: string, report: (report: ExchangeReport) => void): void;
-  /** When the exchange with this member last made progress. */
-  activeMs(peer: string): number;
+export interface CatchUpPort extends ComparisonsPort {
   /** True while something else that belongs to an up-to-date copy is still awaited. */
   isWaiting(): boolean;
+  /** True while an exchange with this member runs, whoever has opened it. */
+  isExchanging(peer: string): boolean;
+  /** For how long this copy, or one that it was compared with, has existed, ms. */
+  ageMs(nowMs: number): number;
+  wallMs(): number;
 }
+
+/** `lostWith`: the member that was gone before it had sent us its whole copy. */
+export type Synced = (compared: number, lostWith?: string) => void;
 
 /** Compares a newly opened map with some members, so that a program knows when its copy is up to date. */
 export class CatchUp {
-  #compared = new Set<string>();
-  readonly #asked = new Set<string>();
-  readonly #waiting: ((compared: number) => void)[] = [];
+  /** When advance() is due, unless a message comes first. */
+  dueMs = Number.POSITIVE_INFINITY;
+  #comparisons: Comparisons;
+  readonly #waiting: Synced[] = [];
+  /** Members that have sent us a part of their copy while ours was new, with the oldest stamp in it. */
+  readonly #unfinished = new Map<string, number>();
+  #hasFinishedAny = false;
+  readonly #peers: ReplicaPeers;
   readonly #prng: Prng;
   readonly #port: CatchUpPort;
 
-  constructor(prng: Prng, port: CatchUpPort) {
+  constructor(peers: ReplicaPeers, prng: Prng, port: CatchUpPort) {
+    this.#peers = peers;
     this.#prng = prng;
     this.#port = port;
+    this.#comparisons = new Comparisons(prng, port);
   }
 
   /**
    * Calls `done` when the map has been compared with three members, or with all when there are fewer. Its
    * argument is their number. advance() does the work.
    */
-  wait(done: (compared: number) => void): void {
+  wait(done: Synced): void {
     this.#waiting.push(done);
   }
 
-  /** Discards all comparisons, also the running ones: they were made with a wrong time. */
+  /** Discards all comparisons, also the running ones. */
   reset(): void {
-    this.#compared = new Set();
+    this.#comparisons = new Comparisons(this.#prng, this.#port);
+  }
+
+  /** An exchange has brought a shared record. */
+  noteReceived(nowMs: number, peer: string, timeMs: number): void {
+    const oldestMs = this.#unfinished.get(peer);
+    if (oldestMs !== undefined || this.#port.ageMs(nowMs) < ESTABLISHED_MS)
+      this.#unfinished.set(peer, Math.min(oldestMs ?? timeMs, timeMs));
+  }
+
+  /** An exchange is complete, whoever has opened it. Returns true when it has brought records older than our copy. */
+  noteFinished(nowMs: number, peer: string): boolean {
+    const isOlder = this.#isBefore(nowMs, this.#unfinished.get(peer));
+    this.#unfinished.delete(peer);
+    this.#hasFinishedAny = true;
+    return isOlder;
   }
 
   /**
-   * Continues the work. `peers` are the live members that may share the map. Returns false when there was
-   * nothing to do.
+   * The members that we are asking although they have not announced the map. Where few have it, one that opened it a
+   * moment ago matters, and its announcement may still be on its way.
    */
-  advance(nowMs: number, peers: readonly string[]): boolean {
+  unheard(nowMs: number): string[] {
+    if (this.#waiting.length === 0 || this.#peers.nearest.length >= MEMBERS) return [];
+    const comparisons = this.#comparisons;
+    if (comparisons.complete.size >= MEMBERS) return [];
+    return this.#peers.others().filter((peer) => !comparisons.hasAnswered(peer) && !comparisons.isStalled(nowMs, peer));
+  }
+
+  /** Continues the work. Returns true when the wait has ended. */
+  advance(nowMs: number): boolean {
     if (this.#waiting.length === 0) return false;
-    const compared = this.#compared;
-    const missing = peers.filter((peer) => !compared.has(peer));
-    if (compared.size >= MEMBERS || missing.length === 0) {
-      if (this.#port.isWaiting()) return false;
-      for (const done of this.#waiting.splice(0)) done(Math.min(MEMBERS, compared.size));
-      return true;
+    const comparisons = this.#comparisons;
+    const wanted = MEMBERS - comparisons.complete.size;
+    const missing = wanted > 0 ? this.#peers.nearest.filter((peer) => !comparisons.complete.has(peer)) : [];
+    const unheard = this.unheard(nowMs);
+    comparisons.ask(nowMs, missing, wanted);
+    comparisons.ask(nowMs, unheard, ASKED_AT_ONCE);
+    this.dueMs = nowMs + RETRY_MS;
+    if (missing.length + unheard.length > 0 || this.#port.isWaiting() || this.#askOldest(nowMs)) return false;
+    const lostWith = this.#lostWith(nowMs);
+    if (lostWith !== undefined && this.#port.isExchanging(lostWith)) return false;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    for (const done of this.#waiting.splice(0)) done(Math.min(MEMBERS, comparisons.complete.size), lostWith);
+    return true;
+  }
+
+  /** In a deploy all three may be as new as we are. Returns true while we wait for the member with the oldest copy. */
+  #askOldest(nowMs: number): boolean {
+    if (this.#port.ageMs(nowMs) >= ESTABLISHED_MS) return false;
+    const oldest = this.#peers.oldest();
+    if (!oldest || this.#comparisons.complete.has(oldest.name)) return false;
+    if (!this.#isBefore(nowMs, oldest.openedMs + TOGETHER_MS)) return false;
+    this.#comparisons.ask(nowMs, [oldest.name], 1);
+    return true;
+  }
+
+  /** A transfer that broke off is made good by a comparison with a copy that is as old as its records. */
+  #lostWith(nowMs: number): string | undefined {
+    for (const [peer, oldestMs] of this.#unfinished) {
+      if (this.#peers.has(peer)) continue;
+      if (!this.#hasFinishedAny || this.#isBefore(nowMs, oldestMs)) return peer;
+      this.#unfinished.delete(peer);
     }
-    const free = missing.filter((peer) => !this.#asked.has(peer));
-    const running = [...this.#asked].filter((peer) => nowMs - this.#port.activeMs(peer) < STALLED_MS).length;
-    const count = Math.min(free.length, MEMBERS - compared.size - running);
-    for (let i = 0; i < count; i++) {
-      const [peer] = free.splice(this.#prng.below(free.length), 1) as [string];
-      this.#asked.add(peer);
-      this.#port.exchange(nowMs, peer, ({ isComplete, needsFull }) => {
-        this.#asked.delete(peer);
-        if (isComplete && !needsFull) compared.add(peer);
-      });
-    }
-    return count > 0;
+    return undefined;
+  }
+
+  /** True for a time before our copy, and all that it was compared with, existed. */
+  #isBefore(nowMs: number, timeMs: number | undefined): boolean {
+    return timeMs !== undefined && timeMs < this.#port.wallMs() - this.#port.ageMs(nowMs);
   }
 }

@@ -51,9 +51,13 @@ export class DeletionHistory {
     this.#mayHaveGaps = true;
   }
 
-  /** We have compared the map with a member, so we cover the writes that its graves are about. */
-  noteCompared(nowMs: number, peer: string): void {
-    const isWanted = this.#sources < FIRST_SOURCES || (this.#mayHaveGaps && nowMs - this.#fetchedMs >= PAUSE_MS);
+  /**
+   * We have compared the map with a member, so we cover the writes that its graves are about. `isOlder`: its copy has
+   * existed for longer than ours.
+   */
+  noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
+    const isWanted =
+      isOlder || this.#sources < FIRST_SOURCES || (this.#mayHaveGaps && nowMs - this.#fetchedMs >= PAUSE_MS);
     if (!isWanted || this.#requests.has(peer)) return;
     if (this.#sources++ >= FIRST_SOURCES) {
       this.#mayHaveGaps = false;
@@ -68,7 +72,7 @@ export class DeletionHistory {
       if (nowMs - request.askedMs > ANSWER_MS) this.#requests.delete(peer);
       else if (nowMs >= request.askedMs + request.tries * RETRY_MS && request.tries++ < TRIES) {
         const out = new MessageWriter(8);
-        out.word(this.#store.purged.checksum);
+        out.word(this.#store.tombstones.purged.checksum);
         this.#ask(peer, out.toBytes());
       }
     }
@@ -76,7 +80,8 @@ export class DeletionHistory {
 
   /** The answer to a member's request. It has no graves when the member has the same. */
   answer(nowMs: number, request: Uint8Array): Uint8Array {
-    const { purged, index } = this.#store;
+    const { index } = this.#store;
+    const { purged } = this.#store.tombstones;
     const out = new MessageWriter();
     out.word(index.keyId);
     out.varint(nowMs - this.sinceMs);
@@ -89,10 +94,10 @@ export class DeletionHistory {
     const input = new MessageReader(answer);
     const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];
     if (!input.isComplete()) return false;
-    const { purged, index, limitMs } = this.#store;
+    const { tombstones, index, limitMs } = this.#store;
     // With another secret, the places are those of other keys.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
-    purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
+    tombstones.purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
     this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);
     return true;
   }

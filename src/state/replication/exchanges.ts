@@ -30,6 +30,9 @@ const NUMBER_SHIFT = 5;
 /** Maximum number of bytes in front of the message in a packet: id, flags and length. */
 const PACKET_HEAD_BYTES = 9;
 
+/** The problem of an exchange with a member that does not have the map. */
+export const NO_MAP = 'the other side does not have the map';
+
 /** Direction of the records: 'pull' = to the opener, 'push' = from it. */
 export type ExchangeMode = 'pushPull' | 'push' | 'pull';
 
@@ -89,6 +92,8 @@ export interface ExchangeOptions {
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
   /** Sends a packet again, in a form that older versions ignore. */
   readonly repeat?: (to: string, body: Uint8Array) => void;
+  /** Called for each record that an exchange sends. */
+  readonly sending?: (slot: number) => void;
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
   /** True for a member that reads packed messages. */
   readonly doesUnpack: (peer: string) => boolean;
@@ -101,6 +106,7 @@ export interface ExchangeOptions {
  */
 export class Exchanges {
   readonly #options: ExchangeOptions;
+  readonly #store: ReconcileStore;
   readonly #exchanges = new Map<string, Exchange>();
   readonly #tickets = new Map<number, Exchange>();
   readonly #ready: Exchange[] = [];
@@ -111,6 +117,7 @@ export class Exchanges {
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
+    this.#store = watched(options.store, options.sending);
   }
 
   get isIdle(): boolean {
@@ -120,6 +127,11 @@ export class Exchanges {
   hasExchangeWith(peer: string): boolean {
     for (const exchange of this.#exchanges.values()) if (exchange.isOpener && exchange.peer === peer) return true;
     return false;
+  }
+
+  /** True while any exchange with this member runs, also one that it has opened. */
+  isExchanging(peer: string): boolean {
+    return [...this.#exchanges.values()].some((exchange) => exchange.peer === peer);
   }
 
   /** The member whose exchange the next work() belongs to. */
@@ -151,7 +163,7 @@ export class Exchanges {
     salt: number,
     report?: (report: ExchangeReport) => void,
   ): void {
-    const store = mode === 'push' ? deaf(this.#options.store) : this.#options.store;
+    const store = mode === 'push' ? deaf(this.#store) : this.#store;
     const exchange = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
   }
@@ -232,6 +244,12 @@ export class Exchanges {
     }
   }
 
+  /** A member has said that it does not have the map. */
+  noteRefusal(nowMs: number, peer: string): void {
+    for (const exchange of [...this.#exchanges.values()])
+      if (exchange.peer === peer && exchange.isOpener) this.#end(nowMs, exchange, NO_MAP);
+  }
+
   /** Ends all. */
   close(nowMs: number): void {
     for (const exchange of [...this.#exchanges.values()]) this.#end(nowMs, exchange, 'closed');
@@ -248,7 +266,7 @@ export class Exchanges {
       this.#options.send(peer, head(id, FLAG.busy).toBytes(), false, 0, false);
       return undefined;
     }
-    const store = flags & FLAG.isOneWay ? deaf(this.#options.store) : this.#options.store;
+    const store = flags & FLAG.isOneWay ? deaf(this.#store) : this.#store;
     return this.#open(nowMs, peer, id, false, strategy, strategy.converse(store, { salt: id }), undefined);
   }
 
@@ -396,13 +414,27 @@ export class Exchanges {
   }
 }
 
+/** A store that reports the records that are read, which an exchange does only to send them. */
+function watched(store: ReconcileStore, sending: ExchangeOptions['sending']): ReconcileStore {
+  const { hash, index, log, recent } = store;
+  return {
+    ...(hash && { hash }),
+    index,
+    log,
+    ...(recent && { recent }),
+    read: (slot) => {
+      sending?.(slot);
+      return store.read(slot);
+    },
+    apply: (nowMs, entries, covers) => store.apply(nowMs, entries, covers),
+    discard: (nowMs, write) => store.discard(nowMs, write),
+  };
+}
+
 /** A store that sends its records but accepts none. */
 function deaf(store: ReconcileStore): ReconcileStore {
   return {
-    index: store.index,
-    log: store.log,
-    ...(store.recent ? { recent: store.recent } : {}),
-    read: (slot) => store.read(slot),
+    ...store,
     apply: (_nowMs, entries) => ({ applied: 0, stale: entries.length, refused: 0, obsolete: [] }),
     discard: () => undefined,
   };

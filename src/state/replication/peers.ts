@@ -14,6 +14,10 @@ export interface Peer {
   readonly unpacks?: boolean;
   /** It and we need each record only once, and are on the same ring. */
   readonly isRepaired?: boolean;
+  /** It announces which maps it has, and tells when owners have ended. */
+  readonly announces?: boolean;
+  /** The start of its process by its own clock, ms since 1970; 0 when it is unknown. */
+  readonly startedMs?: number;
   /** The name of its zone, if it is not in ours. */
   readonly zone?: string | undefined;
 }
@@ -25,6 +29,7 @@ export interface MemberLike {
   readonly replicates: boolean;
   readonly unpacks: boolean;
   readonly isRepaired?: boolean;
+  readonly announcesMaps?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */
   readonly startedMs: number;
@@ -126,18 +131,19 @@ export class PeerTracker {
     if (member === undefined || (isLive && !member.replicates && !hasWritten))
       return known && { name, isLive: false, isAbsent: true, goneSinceMs: nowMs };
     if (!isLive) this.#gone.add(name);
-    const { unpacks } = member;
+    const { unpacks, startedMs, announcesMaps: announces = false } = member;
     const hasLeft = member.status === STATUS.left;
     const its = isLive ? zoneOf(member.meta)?.name : undefined;
     const zone = its === this.#ownZone || this.#ownZone === undefined ? undefined : its;
     const isRepaired = this.#isRepaired && member.isRepaired === true && its === this.#ownZone;
     const isSame = known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks;
-    if (isSame && known.zone === zone && known.isRepaired === isRepaired) return undefined;
+    const isSameProcess = known?.startedMs === startedMs && known.announces === announces;
+    if (isSame && isSameProcess && known.zone === zone && known.isRepaired === isRepaired) return undefined;
     const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
-    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, zone };
+    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, announces, startedMs, zone };
   }
 }
 
-function isLiving({ status }: MemberLike): boolean {
+export function isLiving({ status }: MemberLike): boolean {
   return status === STATUS.alive || status === STATUS.suspect;
 }

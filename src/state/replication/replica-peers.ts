@@ -3,10 +3,19 @@ import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
-/** A member that does not have the map is asked again at the first membership change after this time, ms. */
-const UNKNOWN_MS = 60_000;
+/** A member that cannot announce its maps is presumed again to have one that it refused this long ago, ms. */
+const REFUSAL_MS = 60_000;
 
-/** The live members that may share one map with this node, by zone. */
+/** When a member opened the map. Infinity: it does not have the map. undefined: it has not announced its maps. */
+export type Announced = (peer: Peer) => number | undefined;
+
+/**
+ * The live members that share one map with this node, by zone. Their announcements say who does (MapDirectory), and a
+ * message about the map may be faster than its sender's announcement.
+ *
+ * Releases up to 0.3.0 announce only that they have some map. Such a member is presumed to have this one, unless it
+ * refuses a message about it. So is a new member until its first announcement arrives.
+ */
 export class ReplicaPeers {
   /** Those of our zone, and those without one. */
   readonly near = new PeerSet();
@@ -14,16 +23,20 @@ export class ReplicaPeers {
   readonly remoteZones = new Map<string, PeerSet>();
   readonly #peers: ReadonlyMap<string, Peer>;
   readonly #isLocal: boolean;
-  /** Members that have said that they do not have the map, the earliest first. */
-  readonly #unknownUntil = new Map<string, number>();
+  readonly #announced: Announced;
+  /** Members that have sent a message about the map since their last announcement, which lacks it. */
+  readonly #shown = new Set<string>();
+  /** Members without an announcement that have refused a message, the earliest first. */
+  readonly #refusedUntil = new Map<string, number>();
   /** The near ones that depend on gossip. */
   readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 
   /** `peers` are those of the node. `isLocal`: only the members of one zone share the map. */
-  constructor(peers: ReadonlyMap<string, Peer>, isLocal: boolean) {
+  constructor(peers: ReadonlyMap<string, Peer>, isLocal: boolean, announced: Announced) {
     this.#peers = peers;
     this.#isLocal = isLocal;
+    this.#announced = announced;
   }
 
   get size(): number {
@@ -60,6 +73,34 @@ export class ReplicaPeers {
     return next;
   }
 
+  /** The one that opened the map first, as far as we know. */
+  oldest(): { readonly name: string; readonly openedMs: number } | undefined {
+    let oldest: { name: string; openedMs: number } | undefined;
+    for (const name of this.names) {
+      const peer = this.#peers.get(name) as Peer;
+      const openedMs = this.#announced(peer) ?? peer.startedMs ?? 0;
+      if (!oldest || openedMs < oldest.openedMs) oldest = { name, openedMs };
+    }
+    return oldest;
+  }
+
+  /** The live members with other maps only: those of our zone, or all when none of it has this map. */
+  others(): string[] {
+    const isNear = this.near.size > 0;
+    return [...this.#peers.keys()].filter(
+      (name) => this.mayShare(name) && !this.has(name) && !(isNear && this.isRemote(name)),
+    );
+  }
+
+  /** True for a live member that has this map, or could have opened it a moment ago. */
+  mayShare(name: string): boolean {
+    return this.#peers.get(name)?.isLive === true && !this.isUnknown(name);
+  }
+
+  announces(name: string): boolean {
+    return this.#peers.get(name)?.announces === true;
+  }
+
   isRemote(name: string): boolean {
     return this.#peers.get(name)?.zone !== undefined;
   }
@@ -73,41 +114,60 @@ export class ReplicaPeers {
     return this.#isLocal && this.isRemote(name);
   }
 
-  /** A peer has changed, and was `before`. Returns true when it shared the map then. */
+  /** A peer or its announcement has changed. It was `before`. Returns true when it shared the map then. */
   update(name: string, before: Peer | undefined): boolean {
     const peer = this.#peers.get(name);
-    const isSame = peer?.zone === before?.zone && peer?.isRepaired === before?.isRepaired;
-    if (before?.isLive && peer?.isLive && isSame && this.has(name)) return true;
+    const isSameProcess = before?.isLive === true && peer?.isLive === true && peer.startedMs === before.startedMs;
+    if (!isSameProcess || peer === before) {
+      this.#shown.delete(name);
+      this.#refusedUntil.delete(name);
+    }
+    const isSame = isSameProcess && peer.zone === before.zone && peer.isRepaired === before.isRepaired;
+    if (isSame && this.has(name) && this.#hasMap(peer)) return true;
     const did = this.#remove(name, before);
     this.#add(name);
     return did;
   }
 
-  /** A member has said that it does not have the map. Returns true when it counted as a replica peer. */
-  exclude(nowMs: number, name: string): boolean {
-    this.#unknownUntil.delete(name);
-    this.#unknownUntil.set(name, nowMs + UNKNOWN_MS);
-    return this.#remove(name, this.#peers.get(name));
-  }
-
-  /** A member has shown that it has the map. Returns true when it was excluded. */
-  include(name: string): boolean {
-    if (!this.#unknownUntil.delete(name)) return false;
+  /** A member has sent a message about the map. Returns true when it did not count as a replica peer. */
+  noteMessage(name: string): boolean {
+    if (this.has(name) || !this.mayShare(name)) return false;
+    if (!this.#refusedUntil.delete(name)) this.#shown.add(name);
     this.#add(name);
     return true;
   }
 
-  /** Tries again those that did not have the map a while ago. */
+  /**
+   * A member has said that it does not have the map. That may be older than its announcement, and never overrides it.
+   * Returns true when it no longer counts as a replica peer.
+   */
+  noteRefusal(nowMs: number, name: string): boolean {
+    const peer = this.#peers.get(name);
+    if (!peer) return false;
+    this.#shown.delete(name);
+    this.#refusedUntil.delete(name);
+    if (this.#announced(peer) === undefined) this.#refusedUntil.set(name, nowMs + REFUSAL_MS);
+    return !this.#hasMap(peer) && this.#remove(name, peer);
+  }
+
+  /** Forgets old refusals. */
   retry(nowMs: number): void {
-    for (const [name, untilMs] of this.#unknownUntil) {
+    for (const [name, untilMs] of this.#refusedUntil) {
       if (untilMs > nowMs) return;
-      this.include(name);
+      this.#refusedUntil.delete(name);
+      this.#add(name);
     }
+  }
+
+  #hasMap(peer: Peer): boolean {
+    const openedMs = this.#announced(peer);
+    if (openedMs === undefined) return !this.#refusedUntil.has(peer.name);
+    return Number.isFinite(openedMs) || this.#shown.has(peer.name);
   }
 
   #add(name: string): void {
     const peer = this.#peers.get(name);
-    if (!peer?.isLive || this.#unknownUntil.has(name) || this.isUnknown(name)) return;
+    if (!peer || !this.mayShare(name) || !this.#hasMap(peer)) return;
     const set = this.#setOf(peer) ?? new PeerSet();
     if (set.has(name)) return;
     if (peer.zone !== undefined) this.remoteZones.set(peer.zone, set);
@@ -128,4 +188,9 @@ export class ReplicaPeers {
   #setOf(peer: Peer | undefined): PeerSet | undefined {
     return peer?.zone === undefined ? this.near : this.remoteZones.get(peer.zone);
   }
+}
+
+/** Elects one member for a job without a message: the first by name. */
+export function isFirst(name: string, others: readonly string[]): boolean {
+  return others.every((other) => other > name);
 }

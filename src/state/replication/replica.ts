@@ -1,29 +1,30 @@
+import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { copyEntry } from '../store/record.ts';
+import { nodeOf, SPACE } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
-import { CatchUp } from './catch-up.ts';
+import { CatchUp, type Synced } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
+import type { ComparisonsPort } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
+import { Handover, type HandoverRequest } from './handover.ts';
+import { LargeRecords } from './large-records.ts';
+import { OwnerExpiry } from './owner-expiry.ts';
 import type { Peer } from './peers.ts';
-import { ReplicaPeers } from './replica-peers.ts';
-import { type RecordName, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
+import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
+import { newReplicaStats } from './replica-stats.ts';
+import { readRumors, writeEntries } from './rumors.ts';
 import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
-/** Approximate bytes of records for one request by name, and for all requests of one tick. */
-const WANTED_BYTES_MAX = 1 << 20;
+/** Approximate bytes that are sent on request in one tick. */
 const GIVEN_BYTES_MAX = 8 << 20;
 /** After an exchange that found differences, the next one follows soon, because there may be more, ms. */
 const SOON_MS = 1000;
-/** A requested record is not requested again for this time, ms. And the most such records. */
-const ASKED_MS = 2000;
-const ASKED_MAX = 4096;
 /** Maximum number of messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
 
@@ -36,14 +37,18 @@ export interface ReplicaOptions extends SpreaderOptions {
   readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
   /** Only the members of one zone share the map. */
   readonly isLocal: boolean;
+  /** No routine exchanges inside a zone while heartbeats compare the map. */
+  readonly reliesOnRing?: boolean;
   /** Distance of members, to prefer near ones for exchanges. */
   readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
 }
 
-/** What the replicas of a node share. */
+/** What a replica gets from its node. */
 export interface ReplicaNode {
   readonly clock: ClusterClock;
   readonly peers: ReadonlyMap<string, Peer>;
+  /** What the members have announced about this map. */
+  readonly announced: Announced;
 }
 
 /** A peer that has changed, and what it was. */
@@ -59,32 +64,6 @@ export type Send = (
   isDense: boolean,
 ) => void;
 
-/** Statistics of the communication between this node's map and the others. */
-export interface ReplicaStats {
-  /** Messages sent over UDP. */
-  packetsSent: number;
-  /** Bytes of the messages sent over UDP. */
-  packetBytes: number;
-  /** Messages sent over TCP. */
-  streamsSent: number;
-  /** Bytes of the messages sent over TCP. */
-  streamBytes: number;
-  /** Anti-entropy exchanges that this node opened. */
-  exchanges: number;
-  /** Those among `exchanges` that were interrupted. */
-  exchangesFailed: number;
-  /** Applied records that came by gossip. */
-  entriesByRumor: number;
-  /** Applied records that came by anti-entropy. */
-  entriesByExchange: number;
-  /** Unreadable messages. */
-  messagesRefused: number;
-  /** @deprecated Always Number.MAX_SAFE_INTEGER: writes are not limited. */
-  readonly writesAllowed: number;
-  /** @deprecated Writes of this node between the last two exchanges that it has opened. */
-  writesWanted: number;
-}
-
 /** All replicas of a thread use it, each during one call. */
 const sum = { count: 0, low: 0, high: 0 };
 
@@ -95,19 +74,7 @@ const sum = { count: 0, low: 0, high: 0 };
  */
 export class Replica {
   readonly store: MapStore;
-  readonly stats: ReplicaStats = {
-    packetsSent: 0,
-    packetBytes: 0,
-    streamsSent: 0,
-    streamBytes: 0,
-    exchanges: 0,
-    exchangesFailed: 0,
-    entriesByRumor: 0,
-    entriesByExchange: 0,
-    messagesRefused: 0,
-    writesAllowed: Number.MAX_SAFE_INTEGER,
-    writesWanted: 0,
-  };
+  readonly stats = newReplicaStats();
   readonly spreader: Spreader;
   readonly #options: ReplicaOptions;
   readonly #prng: Prng;
@@ -116,26 +83,30 @@ export class Replica {
   readonly #collector: TombstoneCollector;
   readonly #catchUp: CatchUp;
   readonly #history: DeletionHistory;
+  readonly #owners: OwnerExpiry;
+  readonly #comparisonsPort: ComparisonsPort;
+  #handover: Handover | undefined;
   readonly #clock: ClusterClock;
-  /** Those of the node, also without this map. */
-  readonly #peers: ReadonlyMap<string, Peer>;
   readonly #replicaPeers: ReplicaPeers;
   /** The number of replica peers when it last doubled, or the lowest since. */
   #peerCountBefore = 0;
-  /** Owners that are no live members, and since when. */
-  readonly #absentSince = new Map<string, number>();
-  readonly #asked = new Map<string, number>();
+  readonly #large: LargeRecords;
   /** When tick() last ran, and when it last renewed the budget for requests. */
   #tickMs: number;
   #renewedMs: number;
   /** The member that follows us on the ring, when our neighbour does not have the map. */
   #next: string | undefined;
+  /** When the next exchange is due, and when it would be without a reason. */
   #exchangeAtMs: number;
+  #routineAtMs = Number.POSITIVE_INFINITY;
   #collectAtMs: number;
   #wantsExchange = false;
   #wantsFull = false;
   #writtenBefore = 0;
-  #isHandedOver = true;
+  /** Records that exchanges have sent. */
+  #sent = 0;
+  /** From a restore until the next complete exchange: the records that other members lacked. */
+  #lacked: Set<number> | undefined;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
   /** The latest stamp in the oldest restored snapshot; 0 without one. */
@@ -147,13 +118,12 @@ export class Replica {
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers }: ReplicaNode,
+    { clock, peers, announced }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
   ) {
-    this.#peers = peers;
-    this.#replicaPeers = new ReplicaPeers(peers, options.isLocal);
+    this.#replicaPeers = new ReplicaPeers(peers, options.isLocal, announced);
     this.store = store;
     this.#clock = clock;
     this.#options = options;
@@ -170,14 +140,29 @@ export class Replica {
       doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
       repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
+      sending: (slot) => {
+        this.#sent++;
+        this.#lacked?.add(slot);
+      },
       finished: (report, atMs) => this.#finished(atMs, report),
     });
+    this.#large = new LargeRecords(store);
     this.#collector = new TombstoneCollector(store, options.collector);
     this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.purgedWanted, body, false, 0));
-    this.#catchUp = new CatchUp(prng, {
+    this.#owners = new OwnerExpiry(store, options.ownerTtlMs, {
+      peers,
+      hasMap: (name) => this.#replicaPeers.has(name),
+    });
+    this.#comparisonsPort = {
       exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
       activeMs: (peer) => this.#exchanges.activeMs(peer),
+    };
+    this.#catchUp = new CatchUp(this.#replicaPeers, prng, {
+      ...this.#comparisonsPort,
       isWaiting: () => clock.isVoting || Number.isFinite(this.#history.dueMs),
+      isExchanging: (peer) => this.#exchanges.isExchanging(peer),
+      ageMs: (atMs) => atMs - this.#history.sinceMs,
+      wallMs: () => store.wallMs,
     });
     this.#tickMs = nowMs;
     this.#renewedMs = nowMs;
@@ -186,9 +171,15 @@ export class Replica {
     this.#collectAtMs = nowMs + Math.floor(prng.unit() * options.collector.intervalMs);
   }
 
-  /** Known members that share the map, without this node. */
-  get peers(): readonly string[] {
-    return this.#replicaPeers.names;
+  /** Members that share the map, without this node. While synced() waits, also those that it is asking. */
+  peers(nowMs: number): readonly string[] {
+    const unheard = this.#catchUp.unheard(nowMs);
+    return unheard.length === 0 ? this.#replicaPeers.names : [...this.#replicaPeers.names, ...unheard];
+  }
+
+  /** True for a live member that has this map, or could have opened it a moment ago. */
+  mayShare(member: string): boolean {
+    return this.#replicaPeers.mayShare(member);
   }
 
   /** Equal at members whose copies are equal. u32. */
@@ -199,13 +190,13 @@ export class Replica {
 
   /** This member has another checksum. '': ours has changed, and our ring neighbour does not have the map. */
   repair(nowMs: number, peer: string): void {
-    if (this.#replicaPeers.include(peer)) this.spreader.followZones();
+    this.#noteMessage(nowMs, peer);
     if (!this.spreader.isRepaired || this.#holds > 0) return;
     this.#next = peer === '' ? this.#replicaPeers.after(this.store.node) : undefined;
     if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
   }
 
-  /** Peers of the node have changed. */
+  /** Peers of the node have changed. One whose announcement has changed is given as its own `before`. */
   notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
     const replicaPeers = this.#replicaPeers;
     const hadNobody = replicaPeers.size === 0;
@@ -214,20 +205,38 @@ export class Replica {
     for (const [peer, before] of changes) {
       const { name } = peer;
       this.#collector.notePeer(nowMs, peer, replicaPeers.update(name, before));
-      if (replicaPeers.has(name)) {
-        isReunion ||= before?.isLive === false;
-        this.#absentSince.delete(name);
-        this.store.setOwnerGone(name, false);
-      } else if (this.store.isOwner(name)) this.#expireOwner(nowMs, name);
+      isReunion ||= replicaPeers.has(name) && before?.isLive === false;
+      this.#owners.notePeer(nowMs, name, before?.isLive === true);
     }
     this.spreader.followZones();
     if (isReunion) this.#history.noteReunion();
-    // This node was alone and now has company, so its copy may be out of date.
-    if (hadNobody && replicaPeers.size > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+    // This node was alone and now has company, so its copy may be out of date, and nobody has its own records.
+    if (hadNobody && replicaPeers.size > 0) {
+      this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+      for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
+    }
     // Rumors of the last moments went only to the few members that were known to have the map.
     const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
     if (hasDoubled) this.#exchangeSoon();
     if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
+  }
+
+  /** The store has accepted a record of another member, or of a snapshot. */
+  noteRecord(nowMs: number, { writer, timeMs }: StateEntry): void {
+    const { arrival } = this.spreader;
+    if (writer.endsWith('!')) this.#owners.review(nowMs, nodeOf(writer));
+    else if (arrival?.by === 'exchange') this.#catchUp.noteReceived(nowMs, arrival.peer, timeMs);
+  }
+
+  /**
+   * A snapshot was restored. Its records are not sent at once, because most members have them, and others may have been
+   * deleted since. The next exchange shows which ones are new.
+   */
+  noteRestored(nowMs: number, latestMs: number): void {
+    if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
+    this.#lacked ??= new Set();
+    this.#catchUp.reset();
+    this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
   }
 
   /** A message about this map from another member. */
@@ -260,12 +269,13 @@ export class Replica {
       this.#hear({ nowMs, peer: from, by: 'slices' }, body);
       return;
     }
-    const isChange =
-      message[0] === BODY.unknown ? this.#replicaPeers.exclude(nowMs, from) : this.#replicaPeers.include(from);
-    if (isChange) this.spreader.followZones();
+    if (message[0] !== BODY.unknown) this.#noteMessage(nowMs, from);
     switch (message[0]) {
       case BODY.rumors:
         this.#hear({ nowMs, peer: from, by: 'gossip' }, body);
+        break;
+      case BODY.relayed:
+        this.#hear({ nowMs, peer: from, by: 'relay' }, body);
         break;
       case BODY.want:
         this.#sendWanted(from, body);
@@ -280,12 +290,27 @@ export class Replica {
       case BODY.purged:
         if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
         break;
+      case BODY.endsWanted:
+        this.#sendEnds(nowMs, from, body);
+        break;
+      case BODY.ends:
+        if (!this.#owners.hear(nowMs, body)) this.stats.messagesRefused++;
+        break;
       case BODY.unknown:
+        this.#exchanges.noteRefusal(nowMs, from);
+        if (!this.#replicaPeers.noteRefusal(nowMs, from)) break;
+        this.spreader.followZones();
         if (from === this.#next) this.repair(nowMs, '');
         break;
       default:
         this.stats.messagesRefused++;
     }
+  }
+
+  #noteMessage(nowMs: number, from: string): void {
+    if (!this.#replicaPeers.noteMessage(from)) return;
+    this.spreader.followZones();
+    this.#owners.notePeer(nowMs, from, false);
   }
 
   /** A stream was written, or writing failed. */
@@ -302,7 +327,8 @@ export class Replica {
     if (this.#wantsExchange && this.#exchangeAtMs > nowMs + 2 * SOON_MS)
       this.#exchangeAtMs = nowMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
     this.#wantsExchange = false;
-    return this.#catchUp.advance(nowMs, this.#replicaPeers.nearest) || hasMore;
+    if (this.#handover?.advance(nowMs, this.#sent)) this.#handover = undefined;
+    return this.#catchUp.advance(nowMs) || hasMore;
   }
 
   /** When tick() is due. */
@@ -310,17 +336,18 @@ export class Replica {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#tickMs + SOON_MS;
     const ownMs = Math.min(checkMs, this.#exchangeAtMs, this.#collectAtMs);
-    return Math.min(ownMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
+    const waitMs = Math.min(this.#catchUp.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
+    return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
-  /** Does everything that is due. */
+  /** Does everything that is due. Call work() afterwards. */
   tick(nowMs: number): void {
     const { gossipMs, intervalMs, collector } = this.#options;
     this.store.sweep();
     this.store.restamper.tick(nowMs);
-    this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.has(peer));
+    this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.mayShare(peer));
     this.#history.tick(nowMs);
-    this.#catchUp.advance(nowMs, this.#replicaPeers.nearest);
+    this.#owners.tick(nowMs);
     this.#tickMs = nowMs;
     if (nowMs >= this.#renewedMs + gossipMs) {
       this.#renewedMs = nowMs;
@@ -328,17 +355,13 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
-      for (const owner of this.store.owners()) this.#expireOwner(nowMs, owner);
+      // An exchange can also bring the coverage of an owner without any of its records.
+      for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
-    if (intervalMs > 0 && nowMs >= this.#exchangeAtMs) {
-      // A random time between 0.75 and 1.25 intervals, so that nodes do not act at the same moments.
-      this.#exchangeAtMs = nowMs + Math.floor(intervalMs * (0.75 + this.#prng.unit() / 2));
-      const peer = this.#partner();
-      if (peer !== undefined) this.exchange(nowMs, peer);
-    }
+    if (intervalMs > 0 && nowMs >= this.#exchangeAtMs) this.#exchangeWithAny(nowMs);
     this.spreader.tick(nowMs);
   }
 
@@ -346,7 +369,7 @@ export class Replica {
    * Calls `done` when this copy was compared with three members since it was opened, or with all when there
    * are fewer. Its argument is their number.
    */
-  synced(done: (compared: number) => void): void {
+  synced(done: Synced): void {
     this.#catchUp.wait(done);
   }
 
@@ -366,22 +389,16 @@ export class Replica {
     this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
   }
 
-  /** We have written something that is of use after we have left. */
-  noteWrite(): void {
-    this.#isHandedOver = false;
-  }
-
-  /** Calls `done` when another member has all our writes, or that has failed. At once when nothing is due. */
-  handOver(nowMs: number, done: () => void): void {
-    const peers = this.#replicaPeers.nearest;
-    if (this.#isHandedOver || peers.length === 0) done();
-    else this.exchange(nowMs, peers[this.#prng.below(peers.length)] as string, done, 'pushPull');
-    this.#isHandedOver = true;
+  /** Gives the map to other members before this one leaves. Owned records end with their owners, and need none. */
+  handOver(nowMs: number, request: HandoverRequest): void {
+    if (this.store.capacity.sharedRecords === 0) request.done(true);
+    else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
   }
 
   /** Our time has jumped, so we may have refused or expired records wrongly. */
   timeStepped(nowMs: number): void {
     this.#catchUp.reset();
+    this.#collector.timeStepped(nowMs);
     this.#wantsFull = true;
     if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
   }
@@ -393,6 +410,20 @@ export class Replica {
 
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
+    this.#handover?.cancel();
+    this.#handover = undefined;
+  }
+
+  #exchangeWithAny(nowMs: number): void {
+    const { intervalMs, reliesOnRing } = this.#options;
+    const isRoutine = this.#exchangeAtMs === this.#routineAtMs;
+    // A random time between 0.75 and 1.25 intervals, so that nodes do not act at the same moments.
+    this.#routineAtMs = nowMs + Math.floor(intervalMs * (0.75 + this.#prng.unit() / 2));
+    this.#exchangeAtMs = this.#routineAtMs;
+    const peer = this.#partner();
+    if (peer === undefined) return;
+    if (isRoutine && reliesOnRing && this.spreader.isRepaired && !this.#replicaPeers.isRemote(peer)) return;
+    this.exchange(nowMs, peer);
   }
 
   #partner(): string | undefined {
@@ -411,13 +442,23 @@ export class Replica {
   #finished(nowMs: number, report: ExchangeReport): void {
     this.stats.entriesByExchange += report.stats.entriesApplied;
     if (report.needsFull) this.#wantsFull = true;
+    if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
     if (!report.isComplete) this.stats.exchangesFailed++;
-    else if (!report.needsFull) this.#history.noteCompared(nowMs, report.peer);
     const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
     const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
     if (!hasFound && !this.#wantsFull) return;
     this.#exchangeSoon();
+  }
+
+  /** We have all that this member had, and it has all that we had. */
+  #compared(nowMs: number, { peer, isOpener }: ExchangeReport): void {
+    const isOlder = this.#catchUp.noteFinished(nowMs, peer);
+    if (isOpener || isOlder) this.#history.noteCompared(nowMs, peer, isOlder);
+    const request = this.#replicaPeers.announces(peer) ? this.#owners.request() : undefined;
+    if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);
+    for (const slot of this.#lacked ?? []) if (this.store.table.has(slot)) this.spreader.add(slot, true);
+    this.#lacked = undefined;
   }
 
   #exchangeSoon(): void {
@@ -431,56 +472,35 @@ export class Replica {
       this.stats.messagesRefused++;
       return;
     }
-    const { log } = this.store.table;
     this.store.stats.stale += rumors.copies.length;
     if (arrival.by === 'slices') for (const slot of rumors.copies) this.spreader.noteSent(slot);
     this.spreader.arrival = arrival;
     if (rumors.entries.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, []).applied;
     this.spreader.arrival = undefined;
-    const wanted = rumors.names.filter(
-      ({ writer, sequence }) => !log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
-    );
-    if (wanted.length === 0) return;
-    const out = new MessageWriter();
-    writeNames(out, wanted);
-    this.#say(from, BODY.want, out.toBytes(), false, 0);
+    const request = this.#large.request(nowMs, rumors.names);
+    if (request) this.#say(from, BODY.want, request, false, 0);
   }
 
-  #asks(nowMs: number, writer: string, sequence: number): boolean {
-    const id = `${sequence} ${writer}`;
-    if ((this.#asked.get(id) ?? 0) > nowMs) return false;
-    if (this.#asked.size >= ASKED_MAX) this.#asked.clear();
-    this.#asked.set(id, nowMs + ASKED_MS);
-    return true;
-  }
-
-  /** Sends large records to a member that requested them by name. */
-  #sendWanted(from: string, body: Uint8Array): void {
-    const input = new MessageReader(body);
-    const names: RecordName[] = readNames(input);
-    if (!input.isComplete()) {
-      this.stats.messagesRefused++;
-      return;
+  #sendWanted(to: string, request: Uint8Array): void {
+    const entries = this.#large.answer(request, GIVEN_BYTES_MAX - this.#given);
+    if (!entries) this.stats.messagesRefused++;
+    else if (entries.length > 0) {
+      for (const { value } of entries) this.#given += value.length;
+      this.#say(to, BODY.rumors, writeEntries(entries), true, 0);
     }
-    const entries: StateEntry[] = [];
-    let bytes = 0;
-    for (const { writer, sequence } of names) {
-      const slot = this.store.table.log.slotOf(writer, sequence);
-      // A member that asks for more than this per tick finds the rest in an exchange.
-      if (slot < 0 || bytes > WANTED_BYTES_MAX || this.#given > GIVEN_BYTES_MAX) continue;
-      const entry = copyEntry(this.store.read(slot));
-      bytes += entry.value.length;
-      this.#given += entry.value.length;
-      entries.push(entry);
-    }
-    if (entries.length > 0) this.#say(from, BODY.rumors, writeEntries(entries), true, 0);
   }
 
   #sendPurged(nowMs: number, to: string, request: Uint8Array): void {
     if (this.#given > GIVEN_BYTES_MAX) return;
     const answer = this.#history.answer(nowMs, request);
     this.#given += answer.length;
-    this.#say(to, BODY.purged, answer, answer.length > this.#options.packetBytes, 0);
+    this.#sayAnyLength(to, BODY.purged, answer);
+  }
+
+  #sendEnds(nowMs: number, to: string, request: Uint8Array): void {
+    const answer = this.#owners.answer(nowMs, request);
+    if (answer) this.#sayAnyLength(to, BODY.ends, answer);
+    else this.stats.messagesRefused++;
   }
 
   /** One member folds for all, and only when all members understand a fold. */
@@ -488,30 +508,20 @@ export class Replica {
     const { node, folds, wallMs } = this.store;
     // After a short uptime, or with an old snapshot, we may lack parts that other members have.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
-    if (knownMs > 0 && this.#replicaPeers.names.every((name) => name > node))
+    if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
 
-  #expireOwner(nowMs: number, owner: string): void {
-    if (owner === this.store.node || this.#replicaPeers.has(owner)) {
-      this.#absentSince.delete(owner);
-      return;
-    }
-    const peer = this.#peers.get(owner);
-    // If the owner is no longer remembered as a member, count from the moment when we noticed this.
-    const sinceMs = peer?.isLive === false ? peer.goneSinceMs : (this.#absentSince.get(owner) ?? nowMs);
-    this.#absentSince.set(owner, sinceMs);
-    if (nowMs - sinceMs < this.#options.ownerTtlMs) return;
-    this.#absentSince.delete(owner);
-    this.store.setOwnerGone(owner, true);
-  }
-
-  /** A member without a certificate may not have the map. An exchange will show it. */
+  /** A member without an equal sum lacks tombstones, or is of an older release and lacks the map. */
   #askMissing(nowMs: number): void {
     const { missing } = this.#collector;
     if (missing.length === 0) return;
     const peer = missing[this.#prng.below(missing.length)] as string;
     if (peer !== this.store.node && this.#options.intervalMs > 0) this.exchange(nowMs, peer);
+  }
+
+  #sayAnyLength(to: string, kind: number, body: Uint8Array): void {
+    this.#say(to, kind, body, body.length > this.#options.packetBytes, 0);
   }
 
   #say(

@@ -61,6 +61,10 @@ export class Rumors {
     return true;
   }
 
+  slots(): IterableIterator<number> {
+    return this.#hot.keys();
+  }
+
   delete(slot: number): void {
     this.#hot.delete(slot);
   }

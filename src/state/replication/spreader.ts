@@ -3,7 +3,8 @@ import type { Prng } from '../../util/prng.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { nodeOf, SPACE } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
-import type { ReplicaPeers } from './replica-peers.ts';
+import { HubRoute } from './hub-route.ts';
+import { isFirst, type ReplicaPeers } from './replica-peers.ts';
 import { isSentByName, Rumors } from './rumors.ts';
 
 /** Maximum number of packets of rumors for one member per tick. */
@@ -43,11 +44,11 @@ export interface SpreaderOptions {
 export interface Arrival {
   readonly nowMs: number;
   readonly peer: string;
-  readonly by: 'slices' | 'gossip' | 'exchange';
+  readonly by: 'slices' | 'gossip' | 'exchange' | 'relay';
 }
 
 interface SpreaderPort {
-  /** `kind` is BODY.rumors or RECORDS. Must copy the packet. */
+  /** `kind` is BODY.rumors, BODY.relayed or RECORDS. Must copy the packet. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Records were left to anti-entropy. */
   overflowed(): void;
@@ -69,6 +70,7 @@ export class Spreader {
   readonly #port: SpreaderPort;
   readonly #once: Rumors;
   readonly #gossip: Rumors;
+  readonly #hub: HubRoute;
   readonly #remoteZones = new Map<string, Rumors>();
   /** Nothing is sent before these times. */
   #onceMs: number;
@@ -94,6 +96,7 @@ export class Spreader {
     this.#gossipMs = this.#onceMs;
     this.#once = new Rumors(store);
     this.#gossip = new Rumors(store);
+    this.#hub = new HubRoute(store.node, peers, options.gossipMs);
   }
 
   get waiting(): number {
@@ -109,21 +112,25 @@ export class Spreader {
     return this.#peers.areRepaired && this.#options.fanout > 0 && this.#options.intervalMs > 0;
   }
 
-  /** The store has accepted a record. `isLocal`: this node has written it. */
-  add(slot: number, isLocal: boolean): void {
+  /**
+   * The store has accepted a record. `isOrigin`: no other member has it, because this node has written or restored it.
+   */
+  add(slot: number, isOrigin: boolean): void {
     const { arrival } = this;
     const writer = nodeOf(this.#store.table.writer(slot));
-    const isOurs = writer === this.#store.node;
+    const isOurs = isOrigin || writer === this.#store.node;
+    this.#hub.confirm(slot);
+    if (arrival?.by === 'slices' || arrival?.by === 'relay') this.#hub.noteWriter(arrival.nowMs, writer);
     // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
     // is lost.
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
-    if (this.#compareMs === Number.POSITIVE_INFINITY && this.#checksZones(writer)) this.#compareMs = undefined;
+    this.#planComparison(writer);
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
-    else if (isLocal || (arrival && this.#isFromOutside(arrival, writer))) {
+    else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
       // Nobody else in our zone has it. The origin could not serve the requests of all for a large one.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
-      else if (!this.#once.add(slot, 1)) this.#port.overflowed();
+      else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
       // Its writer may have reached nobody. But first wait for the copy that it may be about to send.
@@ -137,6 +144,7 @@ export class Spreader {
     if (!this.isRepaired) return;
     this.#gossip.delete(slot);
     this.#once.delete(slot);
+    this.#hub.confirm(slot);
   }
 
   /** Keeps one list of rumors for each other zone. Call it when the peers have changed. */
@@ -150,18 +158,20 @@ export class Spreader {
       const rumors = new Rumors(this.#store);
       for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);
+      this.#planComparison(this.#store.node);
     }
   }
 
   /** When tick() is due. */
   get dueMs(): number {
     const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;
-    return Math.min(onceMs, this.#hasGossip() ? this.#gossipMs : onceMs, this.#compareMs ?? 0);
+    return Math.min(onceMs, this.#hasGossip() ? this.#gossipMs : onceMs, this.#compareMs ?? 0, this.#hub.dueMs);
   }
 
   tick(nowMs: number): void {
     const { fanout, gossipMs } = this.#options;
     const { near, remoteZones } = this.#peers;
+    for (const slot of this.#hub.takeOverdue(nowMs)) if (this.#store.table.has(slot)) this.#addOnce(slot);
     this.#compareMs ??= nowMs + REMOTE_MS;
     if (nowMs >= this.#compareMs) {
       this.#compareMs = Number.POSITIVE_INFINITY;
@@ -170,10 +180,7 @@ export class Spreader {
     }
     if (nowMs >= this.#onceMs && this.#once.waiting > 0) {
       this.#onceMs = nowMs + gossipMs;
-      const to = near.size > DIRECT_MAX ? SLICES : near.names;
-      this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
-        this.#port.send(to, RECORDS, packet),
-      );
+      this.#sendOnce(nowMs);
     }
     if (nowMs < this.#gossipMs || !this.#hasGossip()) return;
     this.#gossipMs = nowMs + gossipMs;
@@ -183,16 +190,32 @@ export class Spreader {
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
   }
 
+  #addOnce(slot: number): void {
+    if (!this.#once.add(slot, 1)) this.#port.overflowed();
+  }
+
+  #sendOnce(nowMs: number): void {
+    const { near } = this.#peers;
+    const hub = near.size > DIRECT_MAX ? undefined : this.#hub.choose(nowMs);
+    if (hub !== undefined) this.#hub.expect(nowMs, this.#once.slots());
+    const to = hub !== undefined ? [hub] : near.size > DIRECT_MAX ? SLICES : near.names;
+    this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
+      this.#port.send(to, hub === undefined ? RECORDS : BODY.relayed, packet),
+    );
+  }
+
   /** No ring joins the zones. So one member of a writer's zone checks that the others have got its record. */
-  #checksZones(writer: string): boolean {
+  #planComparison(writer: string): void {
     const { near, remoteZones } = this.#peers;
-    if (remoteZones.size === 0 || !this.isRepaired || this.#peers.isRemote(writer)) return false;
-    return near.names.every((name) => name > this.#store.node);
+    if (this.#compareMs !== Number.POSITIVE_INFINITY || remoteZones.size === 0 || this.#peers.isRemote(writer)) return;
+    if (this.isRepaired && isFirst(this.#store.node, near.names)) this.#compareMs = undefined;
   }
 
   /** A writer's first record can overtake its announcement of maps, and then its zone is not known here. */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
-    return this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer));
+    return (
+      by === 'relay' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))
+    );
   }
 
   #addGossip(slot: number, isOurs: boolean): void {

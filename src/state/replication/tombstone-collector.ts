@@ -8,8 +8,15 @@ import { recordKey, SPACE } from '../store/record.ts';
 import type { Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
-/** Nothing is collected for so many intervals after a member has failed, up to this share of the records. */
-const GRACE = { intervals: 40, share: 0.1 } as const;
+/** The longest wait for a member to confirm a tombstone, in intervals. */
+const GRACE_INTERVALS = 40;
+/**
+ * A failed member is awaited only while the tombstones are at most this share of `records`. Releases up to 0.3.0 count
+ * them against that limit, and collect none without our sum.
+ */
+const AWAITED_SHARE = 0.1;
+/** How long the dormant tombstone of an expired value is kept, in intervals, unless `retentionMs` is less. */
+const EXPIRED_INTERVALS = 120;
 
 export interface CertificateOptions {
   /**
@@ -44,6 +51,9 @@ interface Horizon {
  * A failed member may be behind a partition, so tombstones wait a while for it. Without them it learns only
  * that its own version of a key has ended, and may show a later deleted version until that is ended too.
  *
+ * No tombstone waits longer than that grace period, for whatever reason. Sums may never match: while deleted keys are
+ * constantly written again, with clocks far apart, or with an older release. The map stays bounded all the same.
+ *
  * Some nodes, chosen by the key (`sites`), keep a copy of the tombstone for `retentionMs`. After that, a node
  * that comes back with an old version can restore it, if it meets no member that covers the version. This is
  * the limit of the method.
@@ -53,18 +63,17 @@ export class TombstoneCollector {
   readonly #options: CertificateOptions;
   #published: Horizon | undefined;
   #live: readonly string[] = [];
+  /** When our time last jumped. */
+  #steppedMs = Number.NEGATIVE_INFINITY;
   /** When members that had the map have failed, the earliest first. */
   readonly #failedMs = new Map<string, number>();
-  /**
-   * Members whose sum was missing or different at the last check. A member that answers that it does not have
-   * the map is not asked again.
-   */
+  /** Members whose sum was missing or different at the last check. */
   missing: readonly string[] = [];
 
   constructor(store: MapStore, options: CertificateOptions) {
     this.#store = store;
     this.#options = options;
-    store.isKeptHere = (key) => this.#isKeptHere(key);
+    store.tombstones.isKeptHere = (key) => this.#isKeptHere(key);
   }
 
   /** A peer has changed. `hadMap`: it shared the map before. */
@@ -73,18 +82,26 @@ export class TombstoneCollector {
     else if (hadMap) this.#failedMs.set(name, nowMs);
   }
 
+  /** Our time has jumped, so a young tombstone may look old. */
+  timeStepped(nowMs: number): void {
+    this.#steppedMs = nowMs;
+  }
+
   /** Publishes our sum and compares. `live` are the other live members that may have the map. */
   tick(nowMs: number, live: readonly string[]): void {
     const { intervalMs, settleMs, retentionMs } = this.#options;
     const store = this.#store;
-    const { wallMs } = store;
+    const { wallMs, tombstones } = store;
     this.#live = live;
-    store.dormants.forget(wallMs - retentionMs);
+    tombstones.dormants.forget(wallMs - retentionMs, wallMs - Math.min(retentionMs, EXPIRED_INTERVALS * intervalMs));
     this.missing = [];
+    const graceMs = GRACE_INTERVALS * intervalMs;
+    if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
+    for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
     // Without our sum no other member collects either.
-    if (this.#awaitsFailed(nowMs)) return;
+    if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
-    const sum = store.tombstoneSum(untilMs);
+    const sum = tombstones.sum(untilMs);
     if (sum.count === 0 && !this.#othersWait(untilMs)) return;
     this.#publish({ untilMs, sum });
     if (sum.count === 0) return;
@@ -98,7 +115,7 @@ export class TombstoneCollector {
         missing.push(name);
         continue;
       }
-      const mine = sums.get(theirs.untilMs) ?? store.tombstoneSum(theirs.untilMs);
+      const mine = sums.get(theirs.untilMs) ?? tombstones.sum(theirs.untilMs);
       sums.set(theirs.untilMs, mine);
       if (!isSame(theirs.sum, mine)) missing.push(name);
       commonMs = Math.min(commonMs, theirs.untilMs);
@@ -107,13 +124,7 @@ export class TombstoneCollector {
       this.missing = missing;
       return;
     }
-    store.collectTombstones(commonMs);
-  }
-
-  #awaitsFailed(nowMs: number): boolean {
-    for (const [name, failedMs] of this.#failedMs)
-      if (nowMs - failedMs > GRACE.intervals * this.#options.intervalMs) this.#failedMs.delete(name);
-    return this.#failedMs.size > 0 && this.#store.tombstones <= GRACE.share * this.#store.limits.records;
+    tombstones.collectUntil(commonMs);
   }
 
   /** True when another member has published for this interval. */
@@ -132,7 +143,7 @@ export class TombstoneCollector {
     this.#published = horizon;
     const { intervalMs } = this.#options;
     // It expires by itself when nobody needs it any more.
-    this.#store.write(keyOf(this.#store.node), encode(horizon), this.#store.wallMs + 4 * intervalMs);
+    this.#store.overwrite(keyOf(this.#store.node), encode(horizon), this.#store.wallMs + 4 * intervalMs);
   }
 
   #horizonOf(name: string): Horizon | undefined {

@@ -10,47 +10,52 @@ import type { Dormant } from './store-types.ts';
  */
 export class DormantTombstones {
   /** By key as latin1, oldest first. */
-  readonly #byKey: BoundedMap<string, Dormant>;
+  readonly deleted: BoundedMap<string, Dormant>;
+  /** Those of expired values. They are kept briefly, and a stream of them does not displace the deletions. */
+  readonly expired: BoundedMap<string, Dormant>;
 
   constructor(max: number) {
-    this.#byKey = new BoundedMap(max);
+    this.deleted = new BoundedMap(max);
+    this.expired = new BoundedMap(max);
   }
 
   get size(): number {
-    return this.#byKey.size;
-  }
-
-  [Symbol.iterator](): IterableIterator<[key: string, dormant: Dormant]> {
-    return this.#byKey.entries();
+    return this.deleted.size + this.expired.size;
   }
 
   /** Adds a tombstone. When there are too many, the oldest one is deleted. */
-  keep(key: string, dormant: Dormant): void {
-    this.#byKey.set(key, dormant);
+  keep(key: string, dormant: Dormant, hasExpired = false): void {
+    (hasExpired ? this.expired : this.deleted).set(key, dormant);
   }
 
-  /** Deletes those that were added before this time. */
-  forget(beforeMs: number): void {
-    for (const [key, { keptMs }] of this.#byKey) {
-      if (keptMs >= beforeMs) break;
-      this.#byKey.delete(key);
-    }
+  /** Deletes those that were added before these times. */
+  forget(deletedMs: number, expiredMs: number): void {
+    forgetBefore(this.deleted, deletedMs);
+    forgetBefore(this.expired, expiredMs);
   }
 
-  /** True when the tombstone of the entry's key is later than the entry. */
-  ends({ key, writer, timeMs, counter }: StateEntry): boolean {
-    const dormant = this.#byKey.size === 0 ? undefined : this.#byKey.get(latin1(key));
-    if (dormant === undefined) return false;
-    const order = compareStamps(dormant, { timeMs, counter });
-    return order > 0 || (order === 0 && dormant.writer > writer);
-  }
-
-  /** Removes and returns the tombstone of this key. */
-  remove(key: Uint8Array): Dormant | undefined {
-    if (this.#byKey.size === 0) return undefined;
+  /** The latest tombstone of the entry's key, if it is later than the entry. */
+  endOf({ key, writer, timeMs, counter }: StateEntry): Dormant | undefined {
+    if (this.size === 0) return undefined;
     const id = latin1(key);
-    const dormant = this.#byKey.get(id);
-    if (dormant) this.#byKey.delete(id);
-    return dormant;
+    const [deleted, expired] = [this.deleted.get(id), this.expired.get(id)];
+    const dormant = expired && (!deleted || compareStamps(expired, deleted) > 0) ? expired : deleted;
+    if (dormant === undefined) return undefined;
+    const order = compareStamps(dormant, { timeMs, counter });
+    return order > 0 || (order === 0 && dormant.writer > writer) ? dormant : undefined;
+  }
+
+  remove(key: Uint8Array): void {
+    if (this.size === 0) return;
+    const id = latin1(key);
+    this.deleted.delete(id);
+    this.expired.delete(id);
+  }
+}
+
+function forgetBefore(tombstones: Map<string, Dormant>, beforeMs: number): void {
+  for (const [key, { keptMs }] of tombstones) {
+    if (keptMs >= beforeMs) break;
+    tombstones.delete(key);
   }
 }

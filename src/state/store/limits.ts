@@ -4,8 +4,8 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
 import { VALUE_HEAD_BYTES } from './record.ts';
 
 /**
- * Limits of a map. Use the same on all nodes: if one accepts what another refuses, their copies cannot become
- * equal.
+ * Limits of a map. They count values: tombstones have room of their own. A replica accepts twice as much from other
+ * members, because their concurrent writes add up. Use the same limits on all nodes.
  */
 export interface MapLimits {
   /**
@@ -15,11 +15,11 @@ export interface MapLimits {
   readonly keyBytes: number;
   /** Bytes of a value. Default 65,536, maximum 1,048,000. */
   readonly valueBytes: number;
-  /** Number of records, with tombstones. Default 1,000,000. */
+  /** Number of values. Default 1,000,000. */
   readonly records: number;
-  /** Number of records that one node may own, with tombstones. Default 1,000,000. */
+  /** Number of values that one node may own. Default 1,000,000. */
   readonly ownRecords: number;
-  /** Bytes of all keys and values. Default 256 MiB. */
+  /** Bytes of all keys and values. Overwriting may exceed it by half. Default 256 MiB. */
   readonly totalBytes: number;
 }
 
@@ -80,15 +80,19 @@ export function checkValue({ valueBytes }: MapLimits, length: number): void {
     throw new HearsayError('ERR_MAP_LIMIT', `value: expected at most ${valueBytes} bytes, got ${length}`);
 }
 
+export type MapSize = Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>;
+
+/** The first limit that this size exceeds, when those that several writers share are multiplied by `share`. */
+export function exceededLimit(limits: MapLimits, size: MapSize, share = 1): keyof MapSize | undefined {
+  if (size.ownRecords > limits.ownRecords) return 'ownRecords';
+  if (size.records > share * limits.records) return 'records';
+  return size.totalBytes > share * limits.totalBytes ? 'totalBytes' : undefined;
+}
+
 /** Throws ERR_MAP_LIMIT when a map may not grow to this size. */
-export function checkCapacity(limits: MapLimits, size: Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>): void {
-  for (const name of ['ownRecords', 'records'] as const) {
-    if (size[name] > limits[name])
-      throw new HearsayError('ERR_MAP_LIMIT', `${name}: expected at most ${limits[name]}, tombstones included`);
-  }
-  if (size.totalBytes <= limits.totalBytes) return;
-  throw new HearsayError(
-    'ERR_MAP_LIMIT',
-    `totalBytes: expected at most ${limits.totalBytes} bytes of keys and values, got ${size.totalBytes}`,
-  );
+export function checkCapacity(limits: MapLimits, size: MapSize, share = 1): void {
+  const name = exceededLimit(limits, size, share);
+  if (name === undefined) return;
+  const unit = name === 'totalBytes' ? 'bytes of keys and values' : 'values';
+  throw new HearsayError('ERR_MAP_LIMIT', `${name}: expected at most ${limits[name]} ${unit}, got ${size[name]}`);
 }

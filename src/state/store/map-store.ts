@@ -1,28 +1,27 @@
-import { bytesOf, latin1, textOf, textOfLatin1 } from '../../util/bytes.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
 import type {
   ApplyResult,
   Cover,
   HashIndexView,
   MessageHash,
-  RangeSum,
   RecentView,
   ReconcileStore,
   StateEntry,
   WriteName,
   WriterLogView,
 } from '../reconcile/port.ts';
+import { Capacity } from './capacity.ts';
 import { HybridClock, type Stamp } from './clock.ts';
 import { CounterFolds, writerOfPart } from './counter-folds.ts';
-import { DormantTombstones } from './dormant-tombstones.ts';
-import { checkCapacity, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
+import { checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
 import { OwnWriters } from './own-writers.ts';
-import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
-import { PurgedTombstones } from './purged-tombstones.ts';
+import { hasEnded, isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
 import {
   copyEntry,
   decodeValue,
   encodeValue,
   expiryOf,
+  generationOf,
   mayWrite,
   nodeOf,
   parseKey,
@@ -38,22 +37,26 @@ import { Refusals } from './refusals.ts';
 import { Restamper } from './restamper.ts';
 import { SlotSets } from './slot-sets.ts';
 import type { StoreChange, StoreOptions, StoreStats } from './store-types.ts';
+import { Tombstones } from './tombstones.ts';
 
 const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
 const NO_PAYLOAD = new Uint8Array(0);
 /** The value of a dormant tombstone that became active again. */
 const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD });
+/** Longest value of a horizon, and of a part or fold of a counter, whatever `valueBytes` is. */
+const BOOKKEEPING_BYTES = 64;
 
 /**
  * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the
  * cluster's time, `wallMs`. `nowMs` is a clock that never jumps, for pauses.
  *
  * - The last writer wins: the later stamp of the hybrid logical clock, then the writer's name.
- * - A deleted record is a tombstone until every live member has seen it (certificates.ts decides). Then some
+ * - A deleted record is a tombstone until every live member has seen it (TombstoneCollector decides). Then some
  *   nodes keep it as dormant. The others know from their coverage that they have seen the end of older writes
  *   (reconcile/port.ts, `obsolete`).
- * - A value that expires becomes a tombstone. The records of a node that is gone are removed. Each node does
- *   both by itself.
+ * - A value expires by each node's own clock. Its record does not change, so there is nothing to replicate, and a
+ *   node with a slower clock can still get it. From then on it counts as a tombstone here.
+ * - The records of a node that is gone are removed, by each node itself (OwnerExpiry decides).
  */
 export class MapStore implements ReconcileStore {
   readonly hash: MessageHash;
@@ -74,12 +77,10 @@ export class MapStore implements ReconcileStore {
     awakened: 0,
   };
   readonly table: RecordTable;
-  readonly dormants: DormantTombstones;
-  readonly purged = new PurgedTombstones();
+  readonly capacity: Capacity;
+  readonly tombstones: Tombstones;
   readonly restamper: Restamper;
   readonly folds: CounterFolds;
-  /** Which collected tombstones this node keeps as dormant. Set by TombstoneCollector. */
-  isKeptHere: (key: Uint8Array) => boolean = () => false;
   readonly #options: StoreOptions;
   readonly #writers: OwnWriters;
   readonly #sets = new SlotSets();
@@ -91,7 +92,8 @@ export class MapStore implements ReconcileStore {
     this.#options = options;
     this.table = new RecordTable(options.hashKey, options.kernel);
     this.hash = this.table.hash;
-    this.dormants = new DormantTombstones(options.dormantMax);
+    this.capacity = new Capacity(options.limits);
+    this.tombstones = new Tombstones(this, this.#sets.ended, (slot) => this.#drop(slot), options.dormantMax);
     this.index = this.table.index;
     this.log = this.table.log;
     this.#writers = new OwnWriters(options.node, options.generation, this.log);
@@ -122,10 +124,6 @@ export class MapStore implements ReconcileStore {
     return this.#options.isWatched?.() ?? false;
   }
 
-  get tombstones(): number {
-    return this.#sets.tombstones.size;
-  }
-
   read(slot: number): StateEntry {
     return this.table.read(slot);
   }
@@ -137,33 +135,30 @@ export class MapStore implements ReconcileStore {
     return this.#writers.next(space, this.wallMs);
   }
 
-  /** Writes a value. Throws ERR_MAP_LIMIT and then changes nothing. */
-  write(key: Uint8Array, payload: Uint8Array, expiresMs = 0): void {
-    const { limits } = this.#options;
-    checkValue(limits, payload.length);
+  /**
+   * Writes a value of the program. Throws ERR_MAP_LIMIT and then changes nothing. `replaced` are the keys of the values
+   * that it takes the place of, in a set or register; they are deleted.
+   */
+  write(key: Uint8Array, payload: Uint8Array, expiresMs = 0, replaced: readonly Uint8Array[] = []): void {
+    checkValue(this.#options.limits, payload.length);
     const slot = this.table.find(key);
-    if (slot < 0) {
-      const parsed = parseKey(key) as RecordKey;
-      checkCapacity(limits, {
-        ownRecords: parsed.space === SPACE.own ? this.#sets.groupSize(parsed) + 1 : 0,
-        records: this.table.size + 1,
-        totalBytes: this.table.bytes + key.length + payload.length + VALUE_HEAD_BYTES,
-      });
-    }
+    const before = replaced[0] ? this.table.find(replaced[0]) : slot;
+    if (this.#isValue(before)) this.capacity.checkGrowth(payload.length - (payloadOf(this.read(before))?.length ?? 0));
+    else this.capacity.checkAddition(parseKey(key) as RecordKey, key.length + payload.length + VALUE_HEAD_BYTES);
     this.#write(key, slot, KIND.value, payload, expiresMs);
+    this.remove(replaced);
   }
 
-  /** Replaces a value by a tombstone. Returns false when there is no value. */
-  remove(key: Uint8Array): boolean {
-    const slot = this.table.find(key);
-    if (slot < 0 || this.table.kind(slot) !== KIND.value) return false;
-    this.#write(key, slot, KIND.tombstone, NO_PAYLOAD, 0);
-    return true;
+  /** Writes a tombstone for each key, also where there is no value: an earlier one may be on its way. */
+  remove(keys: readonly Uint8Array[]): void {
+    for (const key of keys) this.#write(key, this.table.find(key), KIND.tombstone, NO_PAYLOAD, 0);
+    this.tombstones.bound();
+    this.#options.written?.();
   }
 
-  /** Writes a record that replaces more than it adds, so no limit applies. */
-  overwrite(key: Uint8Array, payload: Uint8Array): void {
-    this.#write(key, this.table.find(key), KIND.value, payload, 0);
+  /** Writes a record of our own bookkeeping, to which no limit applies. */
+  overwrite(key: Uint8Array, payload: Uint8Array, expiresMs = 0): void {
+    this.#write(key, this.table.find(key), KIND.value, payload, expiresMs);
   }
 
   /**
@@ -193,9 +188,9 @@ export class MapStore implements ReconcileStore {
     this.#store(entry, parseKey(key) as RecordKey, slot, held, true);
   }
 
-  /** True when the owner of a new record already has as many as one may have. */
-  #ownsTooMuch(key: RecordKey): boolean {
-    return key.space === SPACE.own && this.#sets.groupSize(key) >= this.#options.limits.ownRecords;
+  /** True when a slot holds a value whose end has not been reported. */
+  #isValue(slot: number): boolean {
+    return slot >= 0 && !this.#sets.ended.has(slot);
   }
 
   // Reading
@@ -246,7 +241,8 @@ export class MapStore implements ReconcileStore {
       if (outcome === 'refused') this.#refusals.refused(nowMs, entries[i] as StateEntry);
       else this.#refusals.taken(entries[i] as StateEntry);
     }
-    for (const cover of covers) this.#refusals.cover(this.table.log, nowMs, cover);
+    for (const cover of covers) if (!this.#isGone(cover.writer)) this.#refusals.cover(this.table.log, nowMs, cover);
+    this.tombstones.bound();
     this.stats.applied += result.applied;
     this.stats.stale += result.stale;
     this.stats.refused += result.refused;
@@ -260,12 +256,12 @@ export class MapStore implements ReconcileStore {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
+    // An older release has expired the value by a clock that is ahead of ours.
+    if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
+      return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {
-      if (this.#isObsolete(entry)) return 'obsolete';
+      if (this.tombstones.isObsolete(entry)) return 'obsolete';
       if (this.#awaken(entry)) return this.#cover(entry);
-      const { limits } = this.#options;
-      const bytes = this.table.bytes + entry.key.length + entry.value.length;
-      if (this.table.size >= limits.records || bytes > limits.totalBytes || this.#ownsTooMuch(key)) return 'refused';
     } else {
       const limitMs = this.#limitMs(wallMs);
       if (!replaces(entry, held, limitMs)) {
@@ -277,17 +273,17 @@ export class MapStore implements ReconcileStore {
       if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
     }
+    if (!this.#isValue(slot) && !hasEnded(entry, wallMs) && !this.#hasRoom(entry, key)) return 'refused';
     this.clock.observe(entry);
-    if (this.#isOursAlone(key) && this.#defend(entry, slot, held)) return 'stale';
+    if (this.#isOursAlone(key) && this.#defend(entry, slot)) return 'stale';
     this.#store(entry, key, slot, held, false);
     return 'applied';
   }
 
-  /**
-   * True when we have seen this write, and the deletion of its key. Call it after table.find() of the key.
-   */
-  #isObsolete({ writer, sequence, timeMs }: StateEntry): boolean {
-    return this.purged.has(this.table.hash.position, timeMs) && this.table.log.isCovered(writer, sequence);
+  #hasRoom(entry: StateEntry, key: RecordKey): boolean {
+    const limit = this.capacity.refusalOf(key, bytesIn(entry));
+    if (limit !== undefined) this.#options.full?.(limit);
+    return limit === undefined;
   }
 
   #cover({ writer, sequence }: StateEntry): 'stale' {
@@ -308,8 +304,8 @@ export class MapStore implements ReconcileStore {
    * this node, or it is forged. So this node writes its own version again, or a deletion when it has none. Returns
    * false when there is nothing to defend.
    */
-  #defend(entry: StateEntry, slot: number, held: StateEntry | undefined): boolean {
-    const value = held?.kind === KIND.value ? decodeValue(held.value) : undefined;
+  #defend(entry: StateEntry, slot: number): boolean {
+    const value = slot < 0 ? undefined : this.valueAt(slot);
     if (value) this.#write(entry.key, slot, KIND.value, value.payload.slice(), value.expiresMs);
     else if (entry.kind === KIND.value && entry.key[0] !== SPACE.horizon)
       this.#write(entry.key, slot, KIND.tombstone, NO_PAYLOAD, 0);
@@ -320,15 +316,23 @@ export class MapStore implements ReconcileStore {
   #isAllowed(wallMs: number, entry: StateEntry, parsed: RecordKey): boolean {
     const { key, writer, timeMs, kind, value } = entry;
     const { limits, clockRefused } = this.#options;
-    if (key.length > RECORD_KEY_BYTES_MAX || value.length > limits.valueBytes + VALUE_HEAD_BYTES) return false;
-    if (kind > KIND.tombstone || expiryOf(value) < 0) return false;
-    if (!mayWrite(parsed, writer, kind === KIND.tombstone)) return false;
-    if (writer.endsWith('!') && this.#goneOwners.has(nodeOf(writer))) return false;
+    if (key.length > RECORD_KEY_BYTES_MAX || kind > KIND.tombstone || expiryOf(value) < 0) return false;
+    if (!mayWrite(parsed, writer, kind === KIND.tombstone) || this.#isGone(writer)) return false;
+    if (parsed.space === SPACE.horizon || parsed.space === SPACE.counter) {
+      if (value.length > BOOKKEEPING_BYTES) return false;
+    } else if (value.length > limits.valueBytes + VALUE_HEAD_BYTES) {
+      this.#options.full?.('valueBytes');
+      return false;
+    }
     const limitMs = this.#limitMs(wallMs);
     if (!isAhead(entry, limitMs)) return true;
     // If a value was ended too early, not its writer did that.
     if (timeMs > limitMs) clockRefused?.(nodeOf(writer), timeMs - wallMs);
     return false;
+  }
+
+  #isGone(writer: string): boolean {
+    return writer.endsWith('!') && this.#goneOwners.has(nodeOf(writer));
   }
 
   #limitMs(wallMs: number): number {
@@ -341,16 +345,29 @@ export class MapStore implements ReconcileStore {
 
   /** Stores a record that is newer than the present one, `held`. */
   #store(entry: StateEntry, key: RecordKey, slot: number, held: StateEntry | undefined, isLocal: boolean): void {
-    const previous = slot < 0 ? undefined : this.#payload(slot);
-    if (held) this.#sets.remove(slot, held);
+    const previous = this.#payload(slot);
+    if (held) this.#unindex(slot, key, held);
     const put = this.table.put(entry, slot);
     this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
     if (isLocal) this.#writers.note(entry.writer, entry.sequence);
-    this.#sets.add(put, key, entry);
+    const isTimed = expiryOf(entry.value) > 0;
+    // A horizon leaves no tombstone, so it stays a value until sweep() drops it.
+    const isEnd = isTimed && key.space !== SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
+    this.#index(put, key, entry, isEnd);
     if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
     this.#options.fresh?.(put, isLocal);
     this.#options.taken?.(entry, isLocal);
-    this.#reportChange(key, entry.kind === KIND.value ? 'set' : 'delete', put, previous, entry.writer, isLocal);
+    this.#reportChange(key, isEnd ? (isTimed ? 'expire' : 'delete') : 'set', put, previous, entry.writer, isLocal);
+  }
+
+  #index(slot: number, key: RecordKey, entry: StateEntry, isEnd: boolean): void {
+    this.#sets.add(slot, key, entry, isEnd);
+    this.capacity.count(1, key, bytesIn(entry), isEnd);
+  }
+
+  #unindex(slot: number, key: RecordKey, entry: StateEntry): void {
+    this.capacity.count(-1, key, bytesIn(entry), !this.#isValue(slot));
+    this.#sets.remove(slot, key, entry);
   }
 
   /** Another member has seen the end of this write. */
@@ -360,17 +377,17 @@ export class MapStore implements ReconcileStore {
     const held = this.read(slot);
     if (held.writer !== writer || held.sequence !== sequence) return;
     // Nobody else can have seen the end of a record that only we may write.
-    if (held.kind === KIND.value && this.#isOursAlone(parseKey(key) as RecordKey)) {
-      this.#defend({ ...held, key: key.slice() }, slot, held);
+    if (this.valueAt(slot) && this.#isOursAlone(parseKey(key) as RecordKey)) {
+      this.#defend({ ...held, key: key.slice() }, slot);
       return;
     }
     this.stats.discarded++;
-    if (held.kind === KIND.tombstone) {
-      this.#collect(slot);
+    if (!this.#isValue(slot)) {
+      this.tombstones.collect(slot);
       return;
     }
     const previous = this.#payload(slot);
-    this.purged.note(this.table.position(slot), held.timeMs);
+    this.tombstones.purged.note(this.table.position(slot), held.timeMs);
     this.#drop(slot);
     this.#reportChange(parseKey(key) as RecordKey, 'expire', -1, previous, writer, false);
   }
@@ -393,33 +410,30 @@ export class MapStore implements ReconcileStore {
     return this.#sets.hasEndings || this.restamper.hasWork;
   }
 
-  /** Removes expired values, and corrects our stamps when the time has jumped. */
+  /** Reports the values that have expired, and corrects our stamps when the time has jumped. */
   sweep(): void {
     const { wallMs } = this;
     this.#repair(wallMs);
-    for (const slot of this.#sets.ended(wallMs)) this.#expire(slot, copyEntry(this.read(slot)));
+    for (const slot of this.#sets.due(wallMs)) this.#review(slot, wallMs);
+    this.tombstones.bound();
   }
 
-  /**
-   * Every node turns an expired value into a tombstone by itself. The tombstone keeps the stamp of the value,
-   * so it still replaces older versions. It also contains the end time, so that others can refuse it when a
-   * clock that is far ahead has made it. The record of a horizon is just removed; otherwise there would be
-   * tombstones for tombstones for ever.
-   */
-  #expire(slot: number, entry: StateEntry): void {
+  /** Ends a value whose time is over, or brings it back when our clock was ahead. */
+  #review(slot: number, wallMs: number): void {
+    const entry = this.read(slot);
     const key = parseKey(entry.key) as RecordKey;
-    const previous = this.#payload(slot);
-    this.stats.expired++;
+    const isEnd = hasEnded(entry, wallMs);
+    if (isEnd !== this.#isValue(slot)) return;
+    if (isEnd) this.stats.expired++;
+    // Otherwise there would be tombstones for tombstones for ever.
     if (key.space === SPACE.horizon) {
       this.#drop(slot);
       return;
     }
-    const value = encodeValue({ expiresMs: expiryOf(entry.value), base: NO_BASE, payload: NO_PAYLOAD });
-    const tombstone = { ...entry, kind: KIND.tombstone, value };
-    this.#sets.remove(slot, entry);
-    this.table.put(tombstone, slot);
-    this.#sets.add(slot, key, tombstone);
-    this.#reportChange(key, 'expire', -1, previous, entry.writer, false);
+    const previous = this.#payload(slot);
+    this.#unindex(slot, key, entry);
+    this.#index(slot, key, entry, isEnd);
+    this.#reportChange(key, isEnd ? 'expire' : 'set', slot, previous, entry.writer, false);
   }
 
   /** A node is gone for good, or back again. While it is gone, its records are removed and refused. */
@@ -431,74 +445,41 @@ export class MapStore implements ReconcileStore {
       return;
     }
     this.#goneOwners.add(node);
-    const writers = new Set<string>();
     for (const slot of this.#slotsOfOwner(node)) {
       const { key, writer } = this.read(slot);
       const parsed = parseKey(key.slice()) as RecordKey;
       const previous = this.#payload(slot);
-      writers.add(writer);
       this.stats.expired++;
       this.#drop(slot);
-      if (previous) this.#reportChange(parsed, 'expire', -1, previous, writer, false);
+      this.#reportChange(parsed, 'expire', -1, previous, writer, false);
     }
-    // Nothing of this owner is left, so forget its writers. When the owner comes back, all its records are
-    // new.
-    for (const version of this.log.versions()) {
-      if (version.writer.endsWith('!') && nodeOf(version.writer) === node) writers.add(version.writer);
-    }
-    for (const writer of writers) this.table.log.forget(writer);
+    // Nothing of this owner is left, so forget its writers. When the owner comes back, all its records are new.
+    for (const writer of this.#ownerWriters()) if (nodeOf(writer) === node) this.table.log.forget(writer);
   }
 
-  /** Owners that are gone. */
-  get goneOwners(): ReadonlySet<string> {
-    return this.#goneOwners;
-  }
-
-  /** Names of the nodes that own records. */
+  /** Names of the nodes that own records, or have owned some since they were last gone. */
   owners(): Set<string> {
-    const names = new Set<string>();
-    for (const id of this.#sets.groupIds()) if (id.charCodeAt(0) === SPACE.own) names.add(textOfLatin1(id.slice(3)));
-    for (const slot of this.group(SPACE.horizon, NO_PAYLOAD)) names.add(nodeOf(this.read(slot).writer));
-    return names;
+    return new Set(this.#ownerWriters().map(nodeOf));
+  }
+
+  /** When the latest process of this node that has owned records opened the map, by its own clock; else 0. */
+  generationOfOwner(node: string): number {
+    const writers = this.#ownerWriters().filter((writer) => nodeOf(writer) === node);
+    return writers.reduce((latest, writer) => Math.max(latest, generationOf(writer) || 0), 0);
   }
 
   isOwner(node: string): boolean {
     return this.#slotsOfOwner(node).length > 0;
   }
 
+  #ownerWriters(): string[] {
+    return [...this.table.log.names()].filter((writer) => writer.endsWith('!'));
+  }
+
   #slotsOfOwner(node: string): number[] {
     const bytes = bytesOf(node);
     const horizon = this.table.find(recordKey(SPACE.horizon, NO_PAYLOAD, bytes));
     return [...this.group(SPACE.own, bytes), ...(horizon < 0 ? [] : [horizon])];
-  }
-
-  // Tombstones
-
-  /** The sum of all tombstones up to `untilMs`. */
-  tombstoneSum(untilMs: number): RangeSum {
-    const sum = { count: 0, low: 0, high: 0 };
-    for (const slot of this.#sets.tombstones) if (this.table.timeMs(slot) <= untilMs) this.table.addTo(sum, slot);
-    return sum;
-  }
-
-  /** Deletes these tombstones, because every live member has them. */
-  collectTombstones(untilMs: number): void {
-    for (const slot of [...this.#sets.tombstones]) {
-      if (this.table.timeMs(slot) > untilMs) continue;
-      this.#collect(slot);
-      this.stats.tombstonesCollected++;
-    }
-  }
-
-  #collect(slot: number): void {
-    const { key, writer, sequence, timeMs, counter } = this.read(slot);
-    // Do not keep tombstones of records that only one node may write: nobody else can restore those.
-    const isOwned = writer.endsWith('!') || key[0] === SPACE.counter;
-    if (!isOwned && this.isKeptHere(key))
-      this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.wallMs });
-    this.purged.note(this.table.position(slot), timeMs);
-    this.#drop(slot);
-    this.table.log.collect(writer, sequence);
   }
 
   /**
@@ -508,9 +489,9 @@ export class MapStore implements ReconcileStore {
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;
-    const isEnded = this.dormants.ends(entry);
-    const dormant = this.dormants.remove(key);
-    if (dormant === undefined || !isEnded) return false;
+    const dormant = this.tombstones.dormants.endOf(entry);
+    this.tombstones.dormants.remove(key);
+    if (dormant === undefined) return false;
     const stamp = new HybridClock();
     stamp.observe(dormant);
     stamp.tick(0);
@@ -534,7 +515,7 @@ export class MapStore implements ReconcileStore {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return false;
     const slot = this.table.find(entry.key);
     if (slot >= 0) return replaces(entry, this.read(slot), this.limitMs);
-    return !this.#isObsolete(entry) && !this.dormants.ends(entry);
+    return !this.tombstones.isObsolete(entry) && !this.tombstones.dormants.endOf(entry);
   }
 
   /** Restores a record of a snapshot. Its coverage is restored separately. */
@@ -550,19 +531,20 @@ export class MapStore implements ReconcileStore {
   adopt(): void {
     for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);
-      if (held.kind !== KIND.value || this.#writers.has(held.writer)) continue;
+      if (!this.#isValue(slot) || this.#writers.has(held.writer)) continue;
       const { payload, expiresMs } = decodeValue(held.value) as RecordValue;
       this.#write(held.key.slice(), slot, KIND.value, payload.slice(), expiresMs);
     }
   }
 
   #drop(slot: number): void {
-    this.#sets.remove(slot, this.read(slot));
+    const entry = this.read(slot);
+    this.#unindex(slot, parseKey(entry.key) as RecordKey, entry);
     this.table.drop(slot);
   }
 
   #payload(slot: number): Uint8Array | undefined {
-    return this.#isWatched ? payloadOf(this.read(slot)) : undefined;
+    return this.#isValue(slot) && this.#isWatched ? payloadOf(this.read(slot)) : undefined;
   }
 
   #reportChange(
@@ -575,10 +557,14 @@ export class MapStore implements ReconcileStore {
   ): void {
     if (!this.#isWatched || key.space === SPACE.horizon) return;
     // A tombstone for a value that nobody here has seen is no change.
-    if (type === 'delete' && previous === undefined) return;
+    if (type !== 'set' && previous === undefined) return;
     const payload = type === 'set' ? payloadOf(this.read(slot)) : undefined;
     this.#options.changed?.({ key, type, payload, previous, node: nodeOf(writer), isLocal });
   }
+}
+
+function bytesIn({ key, value }: StateEntry): number {
+  return key.length + value.length;
 }
 
 function payloadOf({ kind, value }: StateEntry): Uint8Array | undefined {

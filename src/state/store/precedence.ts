@@ -17,6 +17,12 @@ export function supersedes(a: StateEntry, b: StateEntry): boolean {
   return !bytesEqual(a.value, b.value) && compareBytes(a.value, b.value) > 0;
 }
 
+/** True for a tombstone, and for a value that has expired by this time. */
+export function hasEnded({ kind, value }: StateEntry, wallMs: number): boolean {
+  const expiresMs = expiryOf(value);
+  return kind === KIND.tombstone || (expiresMs > 0 && expiresMs <= wallMs);
+}
+
 /**
  * True for a record that only a wrong clock can have made: it was written, or its value ended, after
  * `limitMs`, a time in the future.

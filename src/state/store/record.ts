@@ -13,7 +13,7 @@ import type { Stamp } from './clock.ts';
  *   03 length u16 LE, name, writer            one writer's part of a counter: what it added and subtracted
  *   04 length u16 LE, name, element, tag      an element of a set, under a tag used once
  *   05 length u16 LE, name, tag               a value of a multi-value register, under a tag used once
- *   06 00 00, node                            how far a node has seen tombstones (certificates.ts)
+ *   06 00 00, node                            how far a node has seen tombstones (tombstone-collector.ts)
  *
  * A tag is a dot: `writer@sequence`. A writer is `node#generation`, with `!` appended in the spaces 2 and 6. Numbers
  * are in base 36. The length of a set's element is written between the element and the tag.
@@ -161,8 +161,8 @@ export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): 
 }
 
 /**
- * The first byte of a value says what follows: its expiry time, and the stamp of what it replaced. The tombstone of an
- * expired value keeps that time, and a node whose clock is earlier refuses it.
+ * The first byte of a value says what follows: its expiry time, and the stamp of what it replaced. Releases up to 0.3.0
+ * turn an expired value into a tombstone with that time.
  */
 const FLAG = { expires: 1, base: 2 } as const;
 

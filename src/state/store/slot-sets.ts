@@ -1,7 +1,6 @@
 import { latin1 } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
-import { expiryOf, groupKey, parseElement, parseKey, type RecordKey, SPACE, type Space } from './record.ts';
-import { KIND } from './record-table.ts';
+import { expiryOf, groupKey, parseElement, type RecordKey, SPACE, type Space } from './record.ts';
 
 /** Expiry times are grouped by second. */
 const SECOND_MS = 1000;
@@ -20,11 +19,6 @@ class SlotsBy<Id> {
     return typeof slots === 'number' ? new Set([slots]) : (slots ?? NONE);
   }
 
-  size(id: Id): number {
-    const slots = this.#sets.get(id);
-    return typeof slots === 'number' ? 1 : (slots?.size ?? 0);
-  }
-
   add(id: Id, slot: number): void {
     const slots = this.#sets.get(id);
     if (typeof slots === 'object') slots.add(slot);
@@ -39,29 +33,26 @@ class SlotsBy<Id> {
 }
 
 /**
- * Groups the slots of a map's records: by their group, as tombstones, and by the second in which they expire.
+ * Groups the slots of a map's records: by their group, by whether they have ended, and by the second in which they
+ * will expire.
  */
 export class SlotSets {
   /** All groups except the shared space, which contains most of a map. */
   readonly #groups = new SlotsBy<string>();
   /** Values without tombstones: of each register, and of each element of a set. By versionsId(). */
   readonly #versions = new SlotsBy<string>();
-  readonly #tombstones = new Set<number>();
+  /** Tombstones and expired values, with the time of their end, in the order in which they have ended here. */
+  readonly #ended = new Map<number, number>();
   readonly #endings = new SlotsBy<number>();
   #sweptSecond = 0;
 
-  get tombstones(): ReadonlySet<number> {
-    return this.#tombstones;
+  get ended(): ReadonlyMap<number, number> {
+    return this.#ended;
   }
 
   /** Slots of a group, with tombstones. */
   group(space: Space, group: Uint8Array): ReadonlySet<number> {
     return this.#groups.get(groupKey(space, group).groupId);
-  }
-
-  /** Number of slots in the group of a key. */
-  groupSize({ groupId }: RecordKey): number {
-    return this.#groups.size(groupId);
   }
 
   /** Slots of the values of a register, or of the tags of one element of a set. */
@@ -74,35 +65,36 @@ export class SlotSets {
     return this.#groups.ids();
   }
 
-  /** A record was stored in a slot. */
-  add(slot: number, key: RecordKey, { kind, value }: Pick<StateEntry, 'kind' | 'value'>): void {
+  /** A record was stored in a slot. `hasEnded`: it is a tombstone, or has expired. */
+  add(slot: number, key: RecordKey, { timeMs, value }: StateEntry, hasEnded: boolean): void {
     if (key.space !== SPACE.shared) this.#groups.add(key.groupId, slot);
-    if (kind === KIND.value && hasVersions(key)) this.#versions.add(versionsId(key), slot);
-    if (kind === KIND.tombstone) this.#tombstones.add(slot);
-    else if (expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
+    if (hasEnded) this.#ended.set(slot, Math.max(timeMs, expiryOf(value)));
+    else if (hasVersions(key)) this.#versions.add(versionsId(key), slot);
+    if (!hasEnded && expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
   }
 
   /** The record in a slot is about to be removed or replaced. */
-  remove(slot: number, { key, kind, value }: StateEntry): void {
-    if (key[0] !== SPACE.shared) {
-      const parsed = parseKey(key) as RecordKey;
-      this.#groups.remove(parsed.groupId, slot);
-      if (kind === KIND.value && hasVersions(parsed)) this.#versions.remove(versionsId(parsed), slot);
-    }
-    if (kind === KIND.tombstone) this.#tombstones.delete(slot);
-    else if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
+  remove(slot: number, key: RecordKey, { value }: StateEntry): void {
+    if (key.space !== SPACE.shared) this.#groups.remove(key.groupId, slot);
+    if (this.#ended.delete(slot)) return;
+    if (hasVersions(key)) this.#versions.remove(versionsId(key), slot);
+    if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
   }
 
   get hasEndings(): boolean {
     return !this.#endings.ids().next().done;
   }
 
-  /** Slots of values that have expired by now. Looks only once a second. */
-  ended(wallMs: number): number[] {
-    const second = Math.floor(wallMs / SECOND_MS);
+  /**
+   * Slots of values that have expired since the last call. When the time has gone back, those of the records that now
+   * end in the future. Looks only once a second.
+   */
+  due(wallMs: number): number[] {
+    const [second, before] = [Math.floor(wallMs / SECOND_MS), this.#sweptSecond];
     const slots: number[] = [];
-    if (second === this.#sweptSecond) return slots;
+    if (second === before) return slots;
     this.#sweptSecond = second;
+    if (second < before) for (const [slot, endMs] of this.#ended) if (endMs > wallMs) slots.push(slot);
     for (const due of this.#endings.ids())
       if (due < second) for (const slot of this.#endings.get(due)) slots.push(slot);
     return slots;

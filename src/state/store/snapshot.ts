@@ -3,11 +3,12 @@ import { bytesOf, concatBytes, latin1, textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry, WriterVersion } from '../reconcile/port.ts';
+import { REPLICA_SHARE } from './capacity.ts';
 import { checkCapacity, checkValue } from './limits.ts';
 import type { MapStore } from './map-store.ts';
+import { hasEnded } from './precedence.ts';
 import { readPurged, writePurged } from './purged-tombstones.ts';
 import { decodeValue, parseKey, SPACE } from './record.ts';
-import { KIND } from './record-table.ts';
 import { MAGIC, newerVersionProblem } from './snapshot-version.ts';
 import type { Dormant } from './store-types.ts';
 
@@ -58,7 +59,7 @@ export function* snapshotChunks(
   const versions = keys ? [] : [...store.log.versions()];
   for (let i = 0; i < versions.length; i += VERSIONS_MAX)
     yield frames.frame(FRAME.versions, encodeVersions(versions.slice(i, i + VERSIONS_MAX)));
-  const dormant = keys ? [] : [...store.dormants];
+  const dormant = keys ? [] : [...store.tombstones.dormants.deleted];
   for (let i = 0; i < dormant.length; i += DORMANT_MAX)
     yield frames.frame(FRAME.dormant, encodeDormant(dormant.slice(i, i + DORMANT_MAX)));
   let body = new MessageWriter(FRAME_BYTES);
@@ -75,7 +76,7 @@ export function* snapshotChunks(
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
   // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
   const purged = new MessageWriter();
-  writePurged(purged, keys ? [] : store.purged);
+  writePurged(purged, keys ? [] : store.tombstones.purged);
   // The first readers of this format do not know the frame, so it is left out when it has only its count.
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
@@ -105,23 +106,25 @@ export function restoreSnapshot(
     }
     if (gc > 0) store.table.log.collect(writer, gc);
   }
-  for (const [key, value] of dormant) store.dormants.keep(key, value);
-  store.purged.restore(purged);
+  for (const [key, value] of dormant) store.tombstones.dormants.keep(key, value);
+  store.tombstones.purged.restore(purged);
   store.adopt();
   const latestMs = entries.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
   return { records: entries.length, bytes: bytes.length, latestMs };
 }
 
 /**
- * Checks the values of a snapshot against the limits. Tombstones and `totalBytes` are left out: a map can
- * outgrow its limits with those, and its own snapshot must still open.
+ * Checks the values of a snapshot against what a replica accepts. `totalBytes` is left out: overwrites by other members
+ * can take a map beyond it, and its own snapshot must still open.
  */
 function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
-  const size = { records: store.table.size - store.tombstones, ownRecords: 0, totalBytes: 0 };
+  const { values } = store.capacity;
+  const { wallMs } = store;
+  const size = { records: values, ownRecords: 0, totalBytes: 0 };
   const owned = new Map<string, number>();
   for (const entry of entries) {
     const key = parseKey(entry.key);
-    if (!key || entry.kind !== KIND.value || key.space === SPACE.horizon) continue;
+    if (!key || hasEnded(entry, wallMs) || key.space === SPACE.horizon) continue;
     checkValue(store.limits, decodeValue(entry.value)?.payload.length ?? 0);
     if (key.space === SPACE.own) {
       const count = (owned.get(latin1(key.group)) ?? 0) + 1;
@@ -130,7 +133,7 @@ function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
     }
     if (store.table.find(entry.key) < 0 && store.lacks(entry, key)) size.records++;
   }
-  if (size.records > store.table.size - store.tombstones) checkCapacity(store.limits, size);
+  if (size.records > values) checkCapacity(store.limits, size, REPLICA_SHARE);
 }
 
 interface Contents {

@@ -1,7 +1,7 @@
 import type { MapRecords } from '../../kernels/contract.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { Stamp } from './clock.ts';
-import type { MapLimits } from './limits.ts';
+import type { MapLimits, MapSize } from './limits.ts';
 import type { RecordKey } from './record.ts';
 
 /** A change. Values are copies. */
@@ -52,7 +52,12 @@ export interface StoreOptions {
    * How long a member may be away, ms: the parts of counters are kept apart for so long. Default for ever.
    */
   readonly retentionMs?: number;
+  /** Called in the middle of an operation, like `conflicted`, so it must not use the store for writing. */
   readonly changed?: (change: StoreChange) => void;
+  /** Called when a write or deletion of the program is complete. */
+  readonly written?: () => void;
+  /** Called when a value of another member was refused because of this limit. */
+  readonly full?: (limit: keyof MapSize | 'valueBytes') => void;
   /** True when somebody listens for changes. Otherwise nothing is copied. */
   readonly isWatched?: () => boolean;
   readonly conflicted?: (conflict: StoreConflict) => void;

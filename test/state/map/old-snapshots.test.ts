@@ -84,7 +84,7 @@ describe('restore() says that deleted keys may be back', () => {
 });
 
 describe('a snapshot', () => {
-  it.each([{ records: 20 }, { valueBytes: 1 }, { ownRecords: 1 }])(
+  it.each([{ records: 10 }, { valueBytes: 1 }, { ownRecords: 1 }])(
     'beyond the limit %o is refused whole',
     async (limits) => {
       const sim = new Simulation();

@@ -34,10 +34,10 @@ describe('the ends of values', () => {
     for (let second = 1; second <= 1000; second++) {
       const value = encodeValue({ expiresMs: second * 1000, base: { timeMs: 0, counter: 0 }, payload: bytesOf('v') });
       const entry = { ...record, timeMs: 1, counter: 0, kind: KIND.value, value };
-      sets.add(7, key, entry);
-      if (second < 1000) sets.remove(7, entry);
+      sets.add(7, key, entry, false);
+      if (second < 1000) sets.remove(7, key, entry);
     }
-    expect(sets.ended(2_000_000)).toEqual([7]);
+    expect(sets.due(2_000_000)).toEqual([7]);
   });
 });
 

@@ -19,12 +19,37 @@ it('each name is drawn once per round, also when names come and go during the ro
 it('a member counts once when it moves to another zone just as it is tried again', () => {
   const before = { name: 'b', isLive: true, goneSinceMs: 0 };
   const peers = new Map([['b', before]]);
-  const sharers = new ReplicaPeers(peers, false);
+  const sharers = new ReplicaPeers(peers, false, () => undefined);
   sharers.update('b', undefined);
-  sharers.exclude(0, 'b');
+  sharers.noteRefusal(0, 'b');
   expect(sharers.names).toEqual([]);
   peers.set('b', { ...before, zone: 'oslo' });
   sharers.retry(60_000);
   sharers.update('b', before);
   expect([sharers.size, sharers.names, [...sharers.remoteZones.keys()]]).toEqual([1, ['b'], ['oslo']]);
+});
+
+it('an announcement decides who has the map, whatever older answer is still on its way', () => {
+  const peer = { name: 'b', isLive: true, goneSinceMs: 0, announces: true };
+  let openedMs = Number.POSITIVE_INFINITY;
+  const sharers = new ReplicaPeers(new Map([['b', peer]]), false, () => openedMs);
+  const after = (step) => {
+    step();
+    return sharers.has('b');
+  };
+  const announce = (ms) => () => {
+    openedMs = ms;
+    sharers.update('b', peer);
+  };
+  const [refuse, speak] = [() => sharers.noteRefusal(0, 'b'), () => sharers.noteMessage('b')];
+  const steps = [
+    announce(Number.POSITIVE_INFINITY),
+    speak,
+    announce(5),
+    refuse,
+    announce(Number.POSITIVE_INFINITY),
+    speak,
+    refuse,
+  ];
+  expect(steps.map(after)).toEqual([false, true, true, true, false, true, false]);
 });

@@ -1,0 +1,95 @@
+import { textOf } from '../util/bytes.ts';
+import { Fifo } from '../util/fifo.ts';
+import { MapSet, registerChangeOf } from './crdts.ts';
+import type { MapStore } from './store/map-store.ts';
+import { SPACE } from './store/record.ts';
+import type { StoreChange } from './store/store-types.ts';
+
+/** A change in a map. */
+export interface MapChange {
+  /** 'expire': its time to live is over, or its owner is gone. */
+  readonly type: 'set' | 'delete' | 'expire';
+  /** What has changed: a key of the map, a key in an owner's namespace, or a counter, set or register. */
+  readonly space: 'shared' | 'own' | 'counter' | 'set' | 'register';
+  /** The key, or the name of the counter, set or register. */
+  readonly key: string;
+  /** The owner of the namespace; undefined unless `space` is 'own'. */
+  readonly owner: string | undefined;
+  /** The new value; undefined unless `type` is 'set'. For a set, the element. */
+  readonly value: Uint8Array | undefined;
+  /** The old value. For a set, the element that was removed. */
+  readonly previous: Uint8Array | undefined;
+  /** The node that wrote it. */
+  readonly node: string;
+  /** True when this node made the change. */
+  readonly isLocal: boolean;
+}
+
+/**
+ * Turns the changes of records into the changes that a program sees, and holds them until the store's operation is
+ * complete. So a listener may write, and all listeners get all changes in the same order.
+ */
+export class MapChanges {
+  readonly #store: MapStore;
+  readonly #emit: (change: MapChange) => void;
+  readonly #waiting = new Fifo<() => void>();
+  #isDelivering = false;
+
+  constructor(store: MapStore, emit: (change: MapChange) => void) {
+    this.#store = store;
+    this.#emit = emit;
+  }
+
+  /** The store has just changed a record. */
+  note(change: StoreChange): void {
+    const { key, type, payload: value, previous, node, isLocal } = change;
+    if (key.space === SPACE.set) this.#noteElement(change);
+    else if (key.space === SPACE.register) this.#noteRegister(change);
+    else {
+      const space = key.space === SPACE.shared ? 'shared' : key.space === SPACE.own ? 'own' : 'counter';
+      const owner = space === 'own' ? key.groupText : undefined;
+      const name = space === 'counter' ? key.groupText : textOf(key.rest);
+      this.#add({ type, space, key: name, owner, value, previous, node, isLocal });
+    }
+  }
+
+  /** Runs another callback of the program in its turn among the changes. */
+  defer(run: () => void): void {
+    this.#waiting.push(run);
+  }
+
+  /** When a listener throws, the remaining changes wait for the next call. */
+  deliver(): void {
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    try {
+      for (let run = this.#waiting.shift(); run; run = this.#waiting.shift()) run();
+    } finally {
+      this.#isDelivering = false;
+    }
+  }
+
+  #add(change: MapChange): void {
+    this.defer(() => this.#emit(change));
+  }
+
+  /** An element has a tag for each addition, and is removed with the last one. */
+  #noteElement({ key, type, node, isLocal }: StoreChange): void {
+    const [name, element] = [key.group.slice(), MapSet.elementIn(key.rest.slice()) as Uint8Array];
+    const isAbsent = (): boolean => this.#store.versions(SPACE.set, name, element).size === 0;
+    const change = { type, space: 'set', key: key.groupText, owner: undefined, node, isLocal } as const;
+    if (type === 'set') this.#add({ ...change, value: element, previous: undefined });
+    // The tag that replaces this one may come later in the same message.
+    else if (isAbsent()) this.defer(() => isAbsent() && this.#emit({ ...change, value: undefined, previous: element }));
+  }
+
+  /** A value that overwrites another one is a single change, although two records change. */
+  #noteRegister({ key, type, previous, node, isLocal }: StoreChange): void {
+    const { lost, gained } = registerChangeOf(this.#store, key, previous);
+    const change = { space: 'register', key: key.groupText, owner: undefined, node, isLocal } as const;
+    const overwritten = lost.splice(0, gained.length);
+    for (const value of lost)
+      this.#add({ ...change, type: type === 'set' ? 'delete' : type, value: undefined, previous: value });
+    for (const [i, value] of gained.entries()) this.#add({ ...change, type: 'set', value, previous: overwritten[i] });
+  }
+}

@@ -1,0 +1,74 @@
+import type { ReplicaPeers } from './replica-peers.ts';
+
+/** With this many writers in two gossip intervals, a member gets more packets from them than a hub would cost. */
+const BUSY_WRITERS = 12;
+/** A record that the hub has not sent back after this many gossip intervals is sent directly. */
+const OVERDUE_INTERVALS = 2;
+
+/**
+ * Below the size at which slices begin, each writer sends its records to every member: n² packets when all write. While
+ * many do, they send them to one member instead, the hub, which sends them to all in full packets. The hub is the first
+ * member by name, and its program may be blocked. So a writer waits for its own record to come back.
+ */
+export class HubRoute {
+  readonly #node: string;
+  readonly #peers: ReplicaPeers;
+  readonly #gossipMs: number;
+  /** The writers that we have heard from in the window that ends at #windowEndMs. */
+  readonly #writers = new Set<string>();
+  #windowEndMs = 0;
+  #busyUntilMs = 0;
+  /** Slots of the records that are with the hub, and when they are overdue, the earliest first. */
+  readonly #expected = new Map<number, number>();
+
+  constructor(node: string, peers: ReplicaPeers, gossipMs: number) {
+    this.#node = node;
+    this.#peers = peers;
+    this.#gossipMs = gossipMs;
+  }
+
+  /** When takeOverdue() has something. */
+  get dueMs(): number {
+    return this.#expected.values().next().value ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** A new record of this writer has arrived. */
+  noteWriter(nowMs: number, writer: string): void {
+    if (nowMs >= this.#windowEndMs) {
+      this.#windowEndMs = nowMs + 2 * this.#gossipMs;
+      this.#writers.clear();
+    }
+    if (this.#writers.size < BUSY_WRITERS) this.#writers.add(writer);
+    else this.#busyUntilMs = nowMs + 2 * this.#gossipMs;
+  }
+
+  /** The member that gets our records now; undefined when we send them to all ourselves. */
+  choose(nowMs: number): string | undefined {
+    if (nowMs >= this.#busyUntilMs) return undefined;
+    const hub = [this.#node, ...this.#peers.near.names].sort()[0] as string;
+    return this.#peers.announces(hub) ? hub : undefined;
+  }
+
+  /** These records go to the hub now. */
+  expect(nowMs: number, slots: Iterable<number>): void {
+    for (const slot of slots)
+      if (!this.#expected.has(slot)) this.#expected.set(slot, nowMs + OVERDUE_INTERVALS * this.#gossipMs);
+  }
+
+  /** The record in this slot has come back, or was replaced. */
+  confirm(slot: number): void {
+    if (this.#expected.size > 0) this.#expected.delete(slot);
+  }
+
+  /** The records that the hub has not sent back. If there are any, the next records are sent directly too. */
+  takeOverdue(nowMs: number): number[] {
+    const slots: number[] = [];
+    for (const [slot, dueMs] of this.#expected) {
+      if (dueMs > nowMs) break;
+      this.#expected.delete(slot);
+      this.#busyUntilMs = 0;
+      slots.push(slot);
+    }
+    return slots;
+  }
+}

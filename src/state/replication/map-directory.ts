@@ -1,0 +1,65 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { type ResolvedMapOptions, resolveMapOptions } from '../map-options.ts';
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { checkLimits } from '../store/limits.ts';
+import type { MapStore } from '../store/map-store.ts';
+import { recordKey, SPACE } from '../store/record.ts';
+
+/** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
+export const DIRECTORY = 'hearsay.maps';
+/**
+ * Its gossip interval is the registry's, so that their first records share a packet. It has next to no tombstones, and
+ * costs an idle member no packet where the ring repairs it.
+ */
+export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
+  ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),
+  reliesOnRing: true,
+};
+export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 1_000_000, ownRecords: 1 });
+
+const KEY = bytesOf('maps');
+
+/**
+ * Which member has which maps. Each member owns one record, which it writes again when it opens or closes a map:
+ *
+ *   (id of the map u32 | when the member opened it, ms since 1970) ...
+ *
+ * So an announcement is sent once, repaired and expired like any other record.
+ */
+export class MapDirectory {
+  readonly #store: MapStore;
+  /** When we opened our maps, by their ids. */
+  readonly #own = new Map<number, number>();
+
+  constructor(store: MapStore) {
+    this.#store = store;
+  }
+
+  /** We have opened this map, or closed it. */
+  announce(id: number, isOpen: boolean): void {
+    if (isOpen) this.#own.set(id, this.#store.wallMs);
+    else this.#own.delete(id);
+    const out = new MessageWriter();
+    for (const [each, openedMs] of this.#own) {
+      out.word(each);
+      out.varint(openedMs);
+    }
+    this.#store.overwrite(keyOf(this.#store.node), out.toBytes());
+  }
+
+  /** When a member opened a map. Infinity: it does not have the map. undefined: it has announced nothing yet. */
+  openedMs(member: string, id: number): number | undefined {
+    const payload = this.#store.get(keyOf(member))?.payload;
+    if (payload === undefined) return undefined;
+    const input = new MessageReader(payload);
+    while (input.left > 0 && input.refused === undefined) {
+      const [each, openedMs] = [input.u32(), input.varint()];
+      if (each === id) return openedMs;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
+function keyOf(member: string): Uint8Array {
+  return recordKey(SPACE.own, bytesOf(member), KEY);
+}

@@ -1,0 +1,157 @@
+import { bytesOf, textOf } from '../../util/bytes.ts';
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import type { MapStore } from '../store/map-store.ts';
+import type { Peer } from './peers.ts';
+
+/** The records of an expired owner are refused for this long, ms, in case a member that was away brings them. */
+const REFUSED_MS = 3_600_000;
+/** Most owners in one message. The others follow after the next exchange. */
+const NAMES_MAX = 1024;
+
+interface Absence {
+  sinceMs: number;
+  /** We saw the owner end, or a member that did has told us when. Otherwise `sinceMs` is when we noticed. */
+  isExact: boolean;
+  isExpired: boolean;
+}
+
+export interface OwnerExpiryPort {
+  readonly peers: ReadonlyMap<string, Peer>;
+  hasMap(member: string): boolean;
+}
+
+/**
+ * Removes the records of an owner `ttlMs` after its end. The member list alone says whether an owner lives. A member
+ * that starts later cannot see when it ended, and asks the others, so that all remove the records at the same time:
+ *
+ *   request   count, (length and name) ...
+ *   answer    count, (length and name | for how long it has been absent, ms | 1 if that is exact) ...
+ */
+export class OwnerExpiry {
+  /** When tick() is due. */
+  dueMs = Number.POSITIVE_INFINITY;
+  readonly #store: MapStore;
+  readonly #ttlMs: number;
+  readonly #port: OwnerExpiryPort;
+  readonly #absent = new Map<string, Absence>();
+  /** Absent owners whose time is neither exact nor over. */
+  readonly #unsure = new Set<string>();
+
+  constructor(store: MapStore, ttlMs: number, port: OwnerExpiryPort) {
+    this.#store = store;
+    this.#ttlMs = ttlMs;
+    this.#port = port;
+  }
+
+  /** A peer has changed. `wasLive`: we knew it as live until now. */
+  notePeer(nowMs: number, name: string, wasLive: boolean): void {
+    if (this.#absent.has(name) || (!this.#port.hasMap(name) && this.#store.isOwner(name)))
+      this.review(nowMs, name, wasLive);
+  }
+
+  /** Begins or ends the absence of an owner. `isExact`: if it is absent, it has ended just now. */
+  review(nowMs: number, owner: string, isExact = false): void {
+    const absence = this.#absent.get(owner);
+    if (this.#isLiving(owner, absence)) {
+      if (absence) this.#forget(owner);
+      return;
+    }
+    if (absence) return;
+    const peer = this.#port.peers.get(owner);
+    const sinceMs = peer?.isLive === false ? peer.goneSinceMs : nowMs;
+    this.#absent.set(owner, { sinceMs, isExact, isExpired: false });
+    if (!isExact) this.#unsure.add(owner);
+    this.dueMs = Math.min(this.dueMs, sinceMs + this.#ttlMs);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    for (const [owner, absence] of this.#absent) {
+      if (!absence.isExpired && nowMs >= absence.sinceMs + this.#ttlMs) {
+        absence.isExpired = true;
+        this.#unsure.delete(owner);
+        this.#store.setOwnerGone(owner, true);
+      }
+      const dueMs = absence.sinceMs + this.#ttlMs + (absence.isExpired ? REFUSED_MS : 0);
+      if (nowMs >= dueMs) this.#forget(owner);
+      else this.dueMs = Math.min(this.dueMs, dueMs);
+    }
+  }
+
+  /** Asks when owners have ended; undefined when we know that of all. */
+  request(): Uint8Array | undefined {
+    if (this.#unsure.size === 0) return undefined;
+    const names = [...this.#unsure].slice(0, NAMES_MAX);
+    const out = new MessageWriter();
+    out.varint(names.length);
+    for (const name of names) writeName(out, name);
+    return out.toBytes();
+  }
+
+  /** undefined when the request cannot be read. */
+  answer(nowMs: number, request: Uint8Array): Uint8Array | undefined {
+    const names = readList(request, readName);
+    if (!names) return undefined;
+    const known = names.filter((name) => this.#absent.has(name));
+    const out = new MessageWriter();
+    out.varint(known.length);
+    for (const name of known) {
+      const { sinceMs, isExact } = this.#absent.get(name) as Absence;
+      writeName(out, name);
+      out.varint(Math.max(0, nowMs - sinceMs));
+      out.byte(Number(isExact));
+    }
+    return out.toBytes();
+  }
+
+  /** Takes a member's answer. Returns false when it cannot be read. */
+  hear(nowMs: number, answer: Uint8Array): boolean {
+    const ages = readList(answer, (input) => [readName(input), input.varint(), input.u8() === 1] as const);
+    for (const [name, ageMs, isExact] of ages ?? []) {
+      const absence = this.#unsure.has(name) ? this.#absent.get(name) : undefined;
+      if (!absence) continue;
+      absence.sinceMs = Math.min(absence.sinceMs, nowMs - ageMs);
+      absence.isExact = isExact;
+      if (isExact) this.#unsure.delete(name);
+      this.dueMs = Math.min(this.dueMs, absence.sinceMs + this.#ttlMs);
+    }
+    return ages !== undefined;
+  }
+
+  /**
+   * A live member that has the map looks after its namespace itself. One that has closed the map keeps its records,
+   * but not those of an earlier process under its name.
+   */
+  #isLiving(owner: string, absence: Absence | undefined): boolean {
+    if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
+    const peer = this.#port.peers.get(owner);
+    if (!peer?.isLive) return false;
+    // Once the records have expired, a member that still has them shows whose they are.
+    return absence?.isExpired === true || this.#store.generationOfOwner(owner) >= (peer.startedMs ?? 0);
+  }
+
+  #forget(owner: string): void {
+    this.#absent.delete(owner);
+    this.#unsure.delete(owner);
+    this.#store.setOwnerGone(owner, false);
+  }
+}
+
+function writeName(out: MessageWriter, name: string): void {
+  const bytes = bytesOf(name);
+  out.varint(bytes.length);
+  out.bytes(bytes);
+}
+
+function readName(input: MessageReader): string {
+  return textOf(input.bytes(input.varint()));
+}
+
+function readList<T>(message: Uint8Array, read: (input: MessageReader) => T): T[] | undefined {
+  const input = new MessageReader(message);
+  const items: T[] = [];
+  for (let left = Math.min(NAMES_MAX, input.count(1)); left > 0 && input.refused === undefined; left--)
+    items.push(read(input));
+  return input.isComplete() ? items : undefined;
+}

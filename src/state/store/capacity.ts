@@ -1,0 +1,94 @@
+import { assert } from '../../util/assert.ts';
+import { checkCapacity, exceededLimit, type MapLimits, type MapSize } from './limits.ts';
+import { type RecordKey, SPACE } from './record.ts';
+
+/**
+ * A replica accepts this many times the limits from other members. Each member checks its own writes against its own
+ * replica, so concurrent writes exceed the limits together, and refusing them would lose confirmed writes.
+ */
+export const REPLICA_SHARE = 2;
+/** Overwriting may take a full map up to this share of `totalBytes`. It leaves room for concurrent overwrites. */
+const OVERWRITE_SHARE = 1.5;
+/** Tombstones have room of their own: as many as `records`, and this share of `totalBytes`. */
+const TOMBSTONE_BYTES_SHARE = 0.25;
+/** Their least room, so that a small map keeps them until all members have them. */
+const TOMBSTONES_MIN = 10_000;
+const TOMBSTONE_BYTES_MIN = 4 << 20;
+/** Most horizons, of which each member has one. */
+const HORIZONS_MAX = 65_536;
+
+/** Counts a map's records against its limits. Only values count: bookkeeping never takes their room. */
+export class Capacity {
+  readonly #limits: MapLimits;
+  /** Values by the id of their owner's group. */
+  readonly #owned = new Map<string, number>();
+  #values = 0;
+  #valueBytes = 0;
+  #tombstones = 0;
+  #tombstoneBytes = 0;
+  #horizons = 0;
+  /** Records that outlive their writers, and the values among them. */
+  sharedRecords = 0;
+  sharedValues = 0;
+
+  constructor(limits: MapLimits) {
+    this.#limits = limits;
+  }
+
+  get values(): number {
+    return this.#values;
+  }
+
+  /** True when tombstones have to be collected early. */
+  get isOverfull(): boolean {
+    const { records, totalBytes } = this.#limits;
+    const bytesMax = Math.max(TOMBSTONE_BYTES_MIN, TOMBSTONE_BYTES_SHARE * totalBytes);
+    return this.#tombstones > Math.max(TOMBSTONES_MIN, records) || this.#tombstoneBytes > bytesMax;
+  }
+
+  /** A record was added (1) or removed (-1). `hasEnded`: it is a tombstone, or has expired. */
+  count(by: 1 | -1, key: RecordKey, bytes: number, hasEnded: boolean): void {
+    const isShared = key.space !== SPACE.own && key.space !== SPACE.horizon;
+    if (isShared) this.sharedRecords += by;
+    if (hasEnded) {
+      this.#tombstones += by;
+      this.#tombstoneBytes += by * bytes;
+    } else if (key.space === SPACE.horizon) this.#horizons += by;
+    else {
+      this.#values += by;
+      this.#valueBytes += by * bytes;
+      if (isShared) this.sharedValues += by;
+      else this.#countOwned(by, key.groupId);
+    }
+    assert(this.#valueBytes >= 0 && this.#tombstoneBytes >= 0, 'a map has released more bytes than it holds');
+  }
+
+  /** Throws ERR_MAP_LIMIT unless this node may add a value. */
+  checkAddition(key: RecordKey, bytes: number): void {
+    checkCapacity(this.#limits, this.#sizeWith(key, bytes));
+  }
+
+  /** Throws ERR_MAP_LIMIT unless this node may replace a value by one that is so much longer. */
+  checkGrowth(bytes: number): void {
+    const totalBytes = this.#valueBytes + bytes;
+    if (bytes > 0 && totalBytes > OVERWRITE_SHARE * this.#limits.totalBytes)
+      checkCapacity(this.#limits, { records: 0, ownRecords: 0, totalBytes });
+  }
+
+  /** The limit that keeps another member's new value out; undefined when there is room. */
+  refusalOf(key: RecordKey, bytes: number): keyof MapSize | undefined {
+    if (key.space === SPACE.horizon) return this.#horizons < HORIZONS_MAX ? undefined : 'records';
+    return exceededLimit(this.#limits, this.#sizeWith(key, bytes), REPLICA_SHARE);
+  }
+
+  #sizeWith(key: RecordKey, bytes: number): MapSize {
+    const ownRecords = key.space === SPACE.own ? (this.#owned.get(key.groupId) ?? 0) + 1 : 0;
+    return { ownRecords, records: this.#values + 1, totalBytes: this.#valueBytes + bytes };
+  }
+
+  #countOwned(by: number, owner: string): void {
+    const count = (this.#owned.get(owner) ?? 0) + by;
+    if (count > 0) this.#owned.set(owner, count);
+    else this.#owned.delete(owner);
+  }
+}

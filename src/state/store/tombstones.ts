@@ -1,0 +1,100 @@
+import { assert } from '../../util/assert.ts';
+import { latin1 } from '../../util/bytes.ts';
+import type { RangeSum, StateEntry } from '../reconcile/port.ts';
+import type { Capacity } from './capacity.ts';
+import { DormantTombstones } from './dormant-tombstones.ts';
+import { PurgedTombstones } from './purged-tombstones.ts';
+import { expiryOf, SPACE } from './record.ts';
+import type { RecordTable } from './record-table.ts';
+import type { StoreStats } from './store-types.ts';
+
+/** The share of the tombstones that is collected when they have outgrown their room. */
+const EVICTED_SHARE = 0.1;
+
+interface TombstoneStore {
+  readonly table: RecordTable;
+  readonly capacity: Capacity;
+  readonly stats: StoreStats;
+  readonly wallMs: number;
+}
+
+/**
+ * The tombstones of a map, and what remains of them once they are collected. An expired value counts as one.
+ * TombstoneCollector decides when they are collected.
+ */
+export class Tombstones {
+  readonly dormants: DormantTombstones;
+  readonly purged = new PurgedTombstones();
+  /** Which collected tombstones this node keeps as dormant. Set by TombstoneCollector. */
+  isKeptHere: (key: Uint8Array) => boolean = () => false;
+  readonly #store: TombstoneStore;
+  readonly #ended: ReadonlyMap<number, number>;
+  readonly #drop: (slot: number) => void;
+
+  /** `ended` is SlotSets.ended, and `drop` removes a record from the store. */
+  constructor(
+    store: TombstoneStore,
+    ended: ReadonlyMap<number, number>,
+    drop: (slot: number) => void,
+    dormantMax: number,
+  ) {
+    this.#store = store;
+    this.#ended = ended;
+    this.#drop = drop;
+    this.dormants = new DormantTombstones(dormantMax);
+  }
+
+  get size(): number {
+    return this.#ended.size;
+  }
+
+  /** The sum of all that have ended by `untilMs`. */
+  sum(untilMs: number): RangeSum {
+    const sum = { count: 0, low: 0, high: 0 };
+    for (const [slot, endMs] of this.#ended) if (endMs <= untilMs) this.#store.table.addTo(sum, slot);
+    return sum;
+  }
+
+  /** Collects all that have ended by `untilMs`. */
+  collectUntil(untilMs: number): void {
+    for (const [slot, endMs] of this.#ended) {
+      if (endMs > untilMs) continue;
+      this.collect(slot);
+      this.#store.stats.tombstonesCollected++;
+    }
+  }
+
+  /**
+   * Collects the oldest early when they have outgrown their room. A member that lacks one learns from an exchange that
+   * its value has ended.
+   */
+  bound(): void {
+    const { capacity, stats } = this.#store;
+    if (!capacity.isOverfull) return;
+    const keptMax = (1 - EVICTED_SHARE) * this.size;
+    for (const slot of this.#ended.keys()) {
+      if (this.size <= keptMax && !capacity.isOverfull) return;
+      this.collect(slot);
+      stats.tombstonesCollected++;
+    }
+  }
+
+  collect(slot: number): void {
+    assert(this.#ended.has(slot), 'a value is collected as a tombstone');
+    const { table } = this.#store;
+    const { key, writer, sequence, timeMs, counter, value } = table.read(slot);
+    // Do not keep tombstones of records that only one node may write: nobody else can restore those.
+    const isOwned = writer.endsWith('!') || key[0] === SPACE.counter;
+    if (!isOwned && this.isKeptHere(key))
+      this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.#store.wallMs }, expiryOf(value) > 0);
+    this.purged.note(table.position(slot), timeMs);
+    this.#drop(slot);
+    table.log.collect(writer, sequence);
+  }
+
+  /** True when we have seen this write, and the deletion of its key. Call it after table.find() of the key. */
+  isObsolete({ writer, sequence, timeMs }: StateEntry): boolean {
+    const { table } = this.#store;
+    return this.purged.has(table.hash.position, timeMs) && table.log.isCovered(writer, sequence);
+  }
+}
