@@ -26,8 +26,12 @@ async function start() {
   const terminals = new Terminals();
   try {
     const ready = /\b(alone|joined)\b.*\n/;
-    const first = await terminals.agent('hearsay agent', ['--name', 'web-1'], ready);
-    const second = await terminals.agent('hearsay agent', ['--name', 'web-2', '--tag', 'role=web'], ready);
+    const first = await terminals.agent('hearsay agent --name web-1', ['--name', 'web-1'], ready);
+    const second = await terminals.agent(
+      'hearsay agent --name web-2 --tag role=web',
+      ['--name', 'web-2', '--tag', 'role=web'],
+      ready,
+    );
     writeBetween(PAGE, 'start', fence(first.lines, '', second.lines, '', await terminals.run('hearsay members')));
     const watch = await terminals.run('hearsay reachability');
     second.agent.signal('SIGKILL');

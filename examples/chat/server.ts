@@ -80,6 +80,8 @@ await cluster.registry().register({ name: 'chat', port });
 function dismissClients(): void {
   for (const socket of server.clients) socket.close(1001);
 }
+// This process was paused or cut off, and has missed lines. Its clients get them when they reconnect.
+cluster.on('rejoined', dismissClients);
 process.once('SIGTERM', () => cluster.shutdown({ close: [dismissClients, server] }).then(() => process.exit()));
 process.once('disconnect', () => process.exit()); // main.ts has ended
 process.send?.(`ws://127.0.0.1:${port}`);
