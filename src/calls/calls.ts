@@ -145,9 +145,9 @@ export class Calls {
     }
   }
 
-  /** Later requests to this member get a new link. Those that are sent keep waiting on the old one. */
+  /** Later messages and probes to this member get a new link. Those that are sent keep waiting on the old one. */
   replaceLink(member: string): void {
-    for (const links of [this.#forMessages, this.#forRequests]) links.get(member)?.retire('the link is stalled');
+    this.#forMessages.get(member)?.retire('the link is stalled');
   }
 
   /** For how long the link for messages to this member has been opening, or waiting for its verification, ms. */

@@ -1,4 +1,4 @@
-/** What the program's thread and the engine share to keep the leases of hosts (docs/internals/shards.md, "Quorum"). */
+// What the program's thread and the engine share to keep the leases of hosts (docs/internals/shards.md, "Quorum").
 
 /** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
 export const QUORUM_LEASE_MS = 1200;
