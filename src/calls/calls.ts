@@ -1,6 +1,7 @@
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import type { Channel } from './channel.ts';
+import { FULL_RECORD_BYTES } from './frames.ts';
 import { Inbound } from './inbound.ts';
 import { LINKS_MAX, type LinkCommand, type LinkEvent } from './link-port.ts';
 import { Outbound } from './outbound.ts';
@@ -55,7 +56,7 @@ export interface LinkStats {
 /**
  * Requests and replies between members, over one link per caller and receiver. Messages have a second one, because
  * their receipts must not wait for the other program. A request runs at most once. Everything that one turn of the event
- * loop produces for a link leaves in one write.
+ * loop produces for a link leaves together, unless it is long.
  */
 export class Calls {
   readonly #host: CallsPort;
@@ -77,6 +78,8 @@ export class Calls {
   #lastId = 0;
   #warnedMs = Number.NEGATIVE_INFINITY;
   #isPlanned = false;
+  /** Bytes that have arrived since the last flush. */
+  #arrivedBytes = 0;
   #cancelSweep: (() => void) | undefined;
   /** Why no more requests are taken. */
   #ending: string | undefined;
@@ -118,6 +121,8 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
+    // In a long turn the other side would be idle until its end, and then this one.
+    if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
       if (!channel) {
@@ -128,6 +133,7 @@ export class Calls {
         this.#wake(channel);
         if (channel instanceof Outbound) channel.heardMs = this.#host.clock.now();
         if (event.kind === 'data') {
+          this.#arrivedBytes += event.data.length;
           if (!channel.receive(event.data, event.credit)) this.#fault(channel, 'a frame is malformed');
         } else if (channel instanceof Outbound) {
           if (event.kind === 'opened') channel.isOpen = true;
@@ -338,6 +344,7 @@ export class Calls {
   }
 
   #flush(): void {
+    this.#arrivedBytes = 0;
     for (const channel of this.#dirty) {
       this.#dirty.delete(channel);
       if (!this.#channels.has(channel.id)) continue;

@@ -29,8 +29,8 @@ export const FRAME_HEAD_BYTES = 10;
 export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;
-/** From this length on, a system call costs less than a copy of the frame. */
-const LONG_FRAME_BYTES = 32 * 1024;
+/** A record of this length ends with its frame. The receiver can then begin its work while the next one is sent. */
+export const FULL_RECORD_BYTES = 32 * 1024;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -65,8 +65,8 @@ export class FrameWriter {
   }
 
   /**
-   * The pieces of the next record, at most `bytesMax`. It may be fewer than wait: a header is never split, and a long frame ends its
-   * record, so that the receiver can keep it without a copy.
+   * The pieces of the next record, at most `bytesMax`. It may be fewer than wait: a header is never split, and a
+   * full record ends with a frame, so that the receiver can keep a long one without a copy.
    */
   take(bytesMax: number): Uint8Array[] {
     const pieces: Uint8Array[] = [];
@@ -82,7 +82,7 @@ export class FrameWriter {
       this.#at = to < length ? to : 0;
       if (to < length) break;
       this.#frames.shift();
-      if (length >= LONG_FRAME_BYTES) break;
+      if (bytesMax - left >= FULL_RECORD_BYTES) break;
     }
     this.bytes -= bytesMax - left;
     return pieces;

@@ -96,7 +96,7 @@ describe('the broadcasts of one turn', () => {
     await burst();
     const before = sim.node('n1').engine.stats.layerMessagesReceived;
     await burst();
-    expect(sim.node('n1').engine.stats.layerMessagesReceived - before).toBe(1 + 4);
+    expect(sim.node('n1').engine.stats.layerMessagesReceived - before).toBe(4);
     expect(sim.node('n1').messages().slice(-500)).toEqual(texts(500, 2000));
   });
 

@@ -27,8 +27,9 @@ interface Batch {
 }
 
 /**
- * The broadcasts of a program, on its thread. The first one of a turn of the event loop goes to the engine at once. The
- * others are collected, and go there as batches: when one is full, when the options change, and when the turn ends.
+ * The broadcasts of a program, on its thread. They are collected, and go to the engine as batches: when one is full,
+ * when the options change, and when the turn of the event loop ends. The first one of a turn goes at once, because the
+ * program may block next, unless the last turn with broadcasts had a burst.
  */
 export class Broadcasts {
   readonly #clock: Clock;
@@ -37,7 +38,8 @@ export class Broadcasts {
   /** Holds the open batch. */
   #buffer: Uint8Array | undefined;
   #batch: Batch | undefined;
-  #hasSentInTurn = false;
+  #sentInTurn = 0;
+  #wasBurst = false;
   /** The last topic, and the bytes in front of its messages. */
   #topic: unknown;
   #head: Uint8Array = NO_BYTES;
@@ -57,10 +59,10 @@ export class Broadcasts {
     const bytesMax = bytes - BATCH_ENTRY_BYTES > PACKET_BYTES_MAX ? BATCH_BYTES_MAX : SHORT_BATCH_BYTES_MAX;
     const isTooLong = bytes > SHORT_BATCH_BYTES_MAX;
     if (this.#batch && (isTooLong || !fits(this.#batch, mode, bytes, bytesMax))) this.flush();
-    if (!this.#hasSentInTurn || isTooLong) {
-      this.#planEndOfTurn();
+    const isFirst = this.#mayBatch && this.#sentInTurn++ === 0;
+    if (isFirst) this.#clock.soon(() => this.#endTurn());
+    if (!this.#mayBatch || isTooLong || (isFirst && !this.#wasBurst))
       return this.#send(concatBytes([head, data]), mode) as Promise<Delivery>;
-    }
     this.#buffer ??= new Uint8Array(BATCH_BYTES_MAX);
     this.#batch ??= this.#open(mode);
     const batch = this.#batch;
@@ -88,13 +90,10 @@ export class Broadcasts {
     return { mode, results: this.#clock.during(results), settle, count: 0, end: 0, bytesMax: BATCH_BYTES_MAX };
   }
 
-  #planEndOfTurn(): void {
-    if (this.#hasSentInTurn || !this.#mayBatch) return;
-    this.#hasSentInTurn = true;
-    this.#clock.soon(() => {
-      this.#hasSentInTurn = false;
-      this.flush();
-    });
+  #endTurn(): void {
+    this.#wasBurst = this.#sentInTurn > 1;
+    this.#sentInTurn = 0;
+    this.flush();
   }
 
   #headOf(topic: unknown): Uint8Array {

@@ -28,6 +28,8 @@ import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { programLinks } from './program-links.ts';
 
+/** From this length on, moving memory to the other thread costs less than copying it. */
+const MOVED_BYTES_MIN = 16 * 1024;
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;
 
@@ -157,7 +159,10 @@ export class WorkerBridge implements Bridge {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
       this.#pending.set(id, { resolve: resolve as (value: unknown) => void, reject });
-      this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker);
+      // The data of a broadcast is a copy already.
+      const data = name === 'broadcast' ? (args[0] as Uint8Array<ArrayBuffer>) : undefined;
+      const moved = data && data.length >= MOVED_BYTES_MIN ? [data.buffer] : [];
+      this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker, moved);
     });
   }
 
