@@ -220,6 +220,14 @@ export const BUGS = [
     trial: 'shards',
   },
   {
+    name: 'unread-confirmations',
+    what: 'after a change of the hosts, the engine renews leases in memory that the program does not read',
+    file: 'src/driver/links/lease-probes.ts',
+    from: 'contacts.set(member, this.#contacts.get(member) as Contact);',
+    to: 'contacts.set(member, { ...this.#contacts.get(member), published: new Confirmation() });',
+    trial: 'shards',
+  },
+  {
     name: 'expired-probe',
     what: 'a host answers a ping without waiting for the probe of its store',
     file: 'src/shards/shard-host.ts',
