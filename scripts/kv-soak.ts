@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
+import { socketPath } from '../src/agent/system/places.ts';
 import { integer } from '../src/cli/options.ts';
 import { AgentProcess } from './chaos/agent-process.ts';
 import { ROOT } from './release/build.ts';
@@ -14,6 +15,7 @@ const NAMES = ['a', 'b', 'c'];
 /** More than the store holds with values of this size, so that it stays full. */
 const KEYS = 3000;
 const VALUE_BYTES = 40_000;
+const FILLED_AT_ONCE = 32;
 const RESTART_MS = 20_000;
 
 const { minutes } = new Command('make kv-soak')
@@ -32,12 +34,13 @@ const pick = <T>(items: readonly T[]): T => items[Math.floor(Math.random() * ite
 const anyAgent = (): AgentProcess => pick([...running.values()]).agent;
 
 async function start(name: string): Promise<void> {
-  const socket = join(folder, `${name}.sock`);
   const seeds = [...running.values()].flatMap(({ address }) => ['--join', address]);
-  const flags = ['--name', name, '--bind', '127.0.0.1:0', '--http', '0', '--socket', socket];
+  const flags = ['--name', name, '--bind', '127.0.0.1:0', '--http', '0'];
   const args = [join(ROOT, 'dist/cli/main.js'), 'agent', ...flags, '--data-dir', join(folder, name)];
-  const child = spawn(process.execPath, [...args, ...(seeds.length > 0 ? seeds : ['--alone'])]);
-  const agent = new AgentProcess(child, socket);
+  const child = spawn(process.execPath, [...args, ...(seeds.length > 0 ? seeds : ['--alone'])], {
+    env: { ...process.env, RUNTIME_DIRECTORY: folder },
+  });
+  const agent = new AgentProcess(child, socketPath(name, folder));
   children.add(child);
   child.stdout.resume();
   child.once('exit', (code) => {
@@ -66,8 +69,8 @@ async function read(agent: AgentProcess, key: string): Promise<string | undefine
   return status === 404 ? undefined : body.split('\n', 1)[0];
 }
 
-/** Writes or deletes a key through any agent, and reads it through any. Returns false when the store was full. */
-async function change(key: string, isDeletion: boolean): Promise<boolean> {
+/** Writes or deletes a key through any agent, and reads it through any. */
+async function change(key: string, isDeletion: boolean): Promise<void> {
   const line = `${counts.written}`;
   const body = isDeletion ? undefined : `${line}\n`.padEnd(VALUE_BYTES * (0.5 + Math.random()), 'x');
   const answer = await anyAgent().request(isDeletion ? 'DELETE' : 'PUT', `/v1/kv/${key}`, body);
@@ -78,13 +81,13 @@ async function change(key: string, isDeletion: boolean): Promise<boolean> {
   } else if (!isDeletion && answer.body.includes('totalBytes')) counts.refused++;
   else problems.push(`${key}: ${answer.status} ${answer.body}`);
   if ((await read(anyAgent(), key)) !== confirmed.get(key)) counts.staleReads++;
-  return answer.status === 200;
 }
 
 try {
   for (const name of NAMES) await start(name);
   const keys = Array.from({ length: KEYS }, (_, i) => `k${i}`);
-  for (const key of keys) if (!(await change(key, false))) break;
+  for (let at = 0; at < KEYS && counts.refused === 0; at += FILLED_AT_ONCE)
+    await Promise.all(keys.slice(at, at + FILLED_AT_ONCE).map((key) => change(key, false)));
   console.log(`the store is full with ${confirmed.size} keys`);
   for (const endMs = Date.now() + 60_000 * minutes; Date.now() < endMs && problems.length === 0; ) {
     for (const untilMs = Date.now() + RESTART_MS; Date.now() < untilMs; ) await change(pick(keys), Math.random() < 0.2);
