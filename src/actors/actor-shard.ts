@@ -7,6 +7,7 @@ import { type Effect, invoke, invokeAlarm } from './invoke.ts';
 import type { MethodHost } from './method-context.ts';
 import { Run } from './run.ts';
 import type { States } from './states.ts';
+import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /** What the shards of one host share. */
@@ -98,9 +99,10 @@ export class ActorShard {
     const { definition, clock } = host;
     const isAlarm = request === ALARM;
     const run = new Run(request.chain, [definition.name, key, this.#host.nextRun()], clock);
+    const beganMs = clock.now();
+    const sendByMs = beganMs + SEND_WITHIN * (request.timeoutMs || Number.POSITIVE_INFINITY);
     mailbox.size++;
     if (mailbox.run) {
-      const beganMs = clock.now();
       let refusal = await new Promise<Refusal | undefined>((wake) => mailbox.waiting.push({ run, wake }));
       if (!refusal && request.timeoutMs > 0 && clock.now() - beganMs >= request.timeoutMs) {
         refusal = new Refusal('ERR_MAILBOX_FULL', 'the call did not run: it waited in the mailbox until its timeout');
@@ -126,7 +128,7 @@ export class ActorShard {
       // The handler was aborted, which is no failure of its own.
       if (outcome.failure && this.#isClosed) throw MOVED;
       // A host that knows no alarms leaves the alarm behind when it deletes an actor.
-      if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state);
+      if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };

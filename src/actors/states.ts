@@ -4,8 +4,8 @@ import type { StoredActor } from './store.ts';
 export interface Session {
   /** Calls are loaded before alarms. */
   read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined>;
-  /** undefined deletes the key. */
-  write(key: string, state: StoredActor | undefined): void;
+  /** undefined deletes the key. Behind a backlog it is given up at `sendByMs`, while its caller still waits. */
+  write(key: string, state: StoredActor | undefined, sendByMs: number): void;
   /** Resolves when all that was read and written so far is known to be current and durable. */
   confirm(): Promise<void> | undefined;
 }

@@ -76,6 +76,8 @@ export class StoredStates implements States {
 class Batch {
   readonly changes = new Map<string, StoredActor | undefined>();
   characters = 0;
+  /** Behind a full batch: when the last of its calls gives up. */
+  sendByMs: number | undefined;
   resolve!: () => void;
   reject!: (refusal: Refusal) => void;
   readonly done = new Promise<void>((resolve, reject) => {
@@ -123,13 +125,15 @@ class FencedSession implements Session {
     return entry ? entry.state : this.#load(key, isForAlarm);
   }
 
-  write(key: string, state: StoredActor | undefined): void {
+  write(key: string, state: StoredActor | undefined, sendByMs: number): void {
     if (this.failure) throw changedNothing(this.failure);
     this.#cache.set(key, state);
     const last = this.#waiting.at(-1);
     const batch = last && last.characters < COMMIT_CHARACTERS ? last : this.#addBatch();
     batch.characters += (state?.json.length ?? 0) - (batch.changes.get(key)?.json.length ?? 0);
     batch.changes.set(key, state);
+    if (batch !== this.#waiting[0] || batch.sendByMs !== undefined)
+      batch.sendByMs = Math.max(batch.sendByMs ?? 0, sendByMs);
   }
 
   confirm(): Promise<void> {
@@ -163,7 +167,10 @@ class FencedSession implements Session {
     // Calls that have arrived together join the first batch.
     await this.#shard.store.nextTurn();
     for (let batch = this.#waiting.shift(); batch; batch = this.#waiting.shift()) {
-      const failure = await this.#commit(batch.changes);
+      const isLate = this.#shard.clock.now() > (batch.sendByMs ?? Number.POSITIVE_INFINITY);
+      const failure = isLate
+        ? { why: 'too many changes of its shard wait for the store' }
+        : await this.#commit(batch.changes);
       if (failure) this.#fail(batch, failure);
       else {
         this.confirmedMs = this.#shard.clock.now();

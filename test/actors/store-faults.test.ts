@@ -195,7 +195,7 @@ test('two copies that are offered to each other after a pause become one at once
   expect([isSettled, hosts.length, sim.nowMs < 6500]).toEqual([true, 2, true]);
 });
 
-test('large states that change at once in one shard go in commits of a bounded size, and all succeed', async () => {
+test('large states that change at once in one shard go in commits of a bounded size, and have known outcomes', async () => {
   const [database, sizes, stateLength] = [memoryStore(), [], 900_000];
   // 10 MB a second, so that all states together would take longer than `timeoutMs`.
   const commit = async (...args) => {
@@ -206,5 +206,7 @@ test('large states that change at once in one shard go in commits of a bounded s
   const init = () => ({ n: 0, text: 'x'.repeat(stateLength) });
   const { caller } = await startActors(1, { ...COUNTERS, count: 1, init, store: { ...database, commit } });
   expect(await addAll(caller, keysTo(60))).toEqual([1]);
+  // These would take longer than their callers wait.
+  expect(await addAll(caller, keysTo(120))).toEqual([2, 1, 'ERR_STORE_FAILED']);
   expect(Math.max(...sizes)).toBeLessThan(COMMIT_CHARACTERS + stateLength);
 });

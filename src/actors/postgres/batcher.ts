@@ -1,5 +1,5 @@
 import { errorMessage } from '../../util/error-message.ts';
-import { unchanged } from '../store.ts';
+import { SEND_WITHIN, unchanged } from '../store.ts';
 import {
   CHECK_TABLES,
   type Connection,
@@ -13,8 +13,6 @@ import {
 /** Maximum number of operations of one statement, and the length of their states from which it takes no more. */
 export const BATCH_OPERATIONS_MAX = 256;
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
-/** The share of its time after which an operation is no longer sent, so that it fails with a known outcome. */
-const SEND_WITHIN = 0.75;
 /** How often waiting operations are checked, ms. */
 const TICK_MS = 50;
 /** Statements at a time while they are quick. Fewer and larger ones cost both sides less; slow ones do not count. */
