@@ -20,7 +20,8 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const require = createRequire(import.meta.url);
 const run = promisify(execFile);
 
-const ELF = ['-Wl,--gc-sections'];
+// Deno lacks some functions of libuv, so they are bound at their first call.
+const ELF = ['-Wl,--gc-sections', '-Wl,-z,lazy'];
 const MACH_O = ['-Wl,-dead_strip', '-Wl,-undefined,dynamic_lookup'];
 /**
  * The loader's names for the platforms (src/kernels/native.ts), and the compiler's names with the oldest

@@ -18,9 +18,10 @@ groups:
           summary: '{{ $labels.instance }} has been unhealthy for five minutes (health score {{ $value }}).'
           description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
 
+      # A program lists a failed member for only 30 s, so scrape it at least that often.
       - alert: HearsayMembersFailed
         expr: |
-          max by (job) (hearsay_members{status="dead"})
+          max by (job) (max_over_time(hearsay_members{status="dead"}[5m]))
             > 0.01 * max by (job) (sum without (status) (hearsay_members{status=~"alive|suspect|dead"}))
         for: 1m
         labels: { severity: warning }

@@ -51,24 +51,29 @@ class AesGcm {
     const size_t size = key.size();
     if (size != 16 && size != 24 && size != 32) return false;
     const evp_cipher_st* cipher = size == 16 ? EVP_aes_128_gcm() : size == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
-    context_ = EVP_CIPHER_CTX_new();
-    if (context_ != nullptr && EVP_CipherInit_ex(context_, cipher, nullptr, key.data(), nullptr, 1) == 1) return true;
+    const auto prepare = [&](int encrypts) {
+      evp_cipher_ctx_st* context = contexts_[encrypts] = EVP_CIPHER_CTX_new();
+      return context != nullptr && EVP_CipherInit_ex(context, cipher, nullptr, key.data(), nullptr, encrypts) == 1;
+    };
+    if (prepare(kOpen) && prepare(kSeal)) return true;
     wipe();
     return failed();
   }
 
   /// OpenSSL overwrites the key when it frees the context. All later operations fail.
   void wipe() {
-    if (context_ != nullptr) EVP_CIPHER_CTX_free(context_);
-    context_ = nullptr;
+    for (evp_cipher_ctx_st*& context : contexts_) {
+      if (context != nullptr) EVP_CIPHER_CTX_free(context);
+      context = nullptr;
+    }
   }
 
   /// Encrypts the text of a box in place, and writes its tag.
   bool seal(std::span<uint8_t> box, std::span<const uint8_t> aad) {
     if (box.size() < kNonceBytes + kTagBytes) return false;
     uint8_t* tag = box.last(kTagBytes).data();
-    return (run(box, aad, box.data() + kNonceBytes, 1) && finish() &&
-            EVP_CIPHER_CTX_ctrl(context_, kGetTag, kTagBytes, tag) == 1) ||
+    return (run(box, aad, box.data() + kNonceBytes, kSeal) && finish(kSeal) &&
+            EVP_CIPHER_CTX_ctrl(contexts_[kSeal], kGetTag, kTagBytes, tag) == 1) ||
            failed();
   }
 
@@ -77,8 +82,8 @@ class AesGcm {
     if (box.size() != kNonceBytes + plain.size() + kTagBytes) return false;
     // OpenSSL only reads it.
     auto* tag = const_cast<uint8_t*>(box.last(kTagBytes).data());
-    return (run(box, aad, plain.data(), 0) && EVP_CIPHER_CTX_ctrl(context_, kSetTag, kTagBytes, tag) == 1 &&
-            finish()) ||
+    return (run(box, aad, plain.data(), kOpen) && EVP_CIPHER_CTX_ctrl(contexts_[kOpen], kSetTag, kTagBytes, tag) == 1 &&
+            finish(kOpen)) ||
            failed();
   }
 
@@ -86,6 +91,9 @@ class AesGcm {
   /// EVP_CTRL_AEAD_GET_TAG and EVP_CTRL_AEAD_SET_TAG.
   static constexpr int kGetTag = 0x10;
   static constexpr int kSetTag = 0x11;
+  /// The directions, as EVP_CipherInit_ex() numbers them.
+  static constexpr int kOpen = 0;
+  static constexpr int kSeal = 1;
 
   template <typename... Functions>
   static bool present(Functions*... functions) {
@@ -99,24 +107,27 @@ class AesGcm {
   }
 
   bool run(std::span<const uint8_t> box, std::span<const uint8_t> aad, uint8_t* out, int encrypts) {
-    return context_ != nullptr && EVP_CipherInit_ex(context_, nullptr, nullptr, nullptr, box.data(), encrypts) == 1 &&
-           update(nullptr, aad) && update(out, box.subspan(kNonceBytes, box.size() - kNonceBytes - kTagBytes));
+    evp_cipher_ctx_st* context = contexts_[encrypts];
+    return context != nullptr && EVP_CipherInit_ex(context, nullptr, nullptr, nullptr, box.data(), encrypts) == 1 &&
+           update(context, nullptr, aad) &&
+           update(context, out, box.subspan(kNonceBytes, box.size() - kNonceBytes - kTagBytes));
   }
 
   /// Without `out`, the bytes are only authenticated.
-  bool update(uint8_t* out, std::span<const uint8_t> in) {
+  static bool update(evp_cipher_ctx_st* context, uint8_t* out, std::span<const uint8_t> in) {
     if (in.size() > size_t{std::numeric_limits<int>::max()}) return false;
     int written = 0;
-    return in.empty() || EVP_CipherUpdate(context_, out, &written, in.data(), static_cast<int>(in.size())) == 1;
+    return in.empty() || EVP_CipherUpdate(context, out, &written, in.data(), static_cast<int>(in.size())) == 1;
   }
 
-  bool finish() {
+  bool finish(int encrypts) {
     uint8_t unused[kTagBytes];
     int written = 0;
-    return EVP_CipherFinal_ex(context_, unused, &written) == 1;
+    return EVP_CipherFinal_ex(contexts_[encrypts], unused, &written) == 1;
   }
 
-  evp_cipher_ctx_st* context_ = nullptr;
+  /// By direction, because OpenSSL does not promise that a context can change it without a new key.
+  evp_cipher_ctx_st* contexts_[2] = {};
 };
 
 }  // namespace hearsay::io

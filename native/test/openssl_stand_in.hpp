@@ -39,6 +39,7 @@ int EVP_CIPHER_CTX_ctrl(evp_cipher_ctx_st* context, int, int length, void* data)
 
 int EVP_CipherInit_ex(evp_cipher_ctx_st* context, const evp_cipher_st* cipher, void*, const uint8_t* key,
                       const uint8_t* nonce, int encrypts) {
+  if (key == nullptr && context->encrypts != (encrypts == 1)) return 0;
   *context = {.encrypts = encrypts == 1};
   for (int i = 0; key != nullptr && i < cipher->key_bytes; i++) context->sum ^= key[i];
   for (int i = 0; nonce != nullptr && i < 12; i++) context->sum ^= nonce[i];

@@ -7,6 +7,7 @@ import type { AgentContext, MetricSource } from './context.ts';
 import { listen, refuseTaken } from './http/listen.ts';
 import type { HttpServer } from './http/port.ts';
 import { type AgentLogbook, openLog } from './log.ts';
+import { firstContact } from './seeds/first-contact.ts';
 import { type FirstMembers, findFirstMembers } from './seeds/first-members.ts';
 import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
@@ -18,7 +19,7 @@ import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
 import { Operations } from './system/operations.ts';
-import { answers, checkSocketPath, makeRuntimeFolder, removeStale, restrict, socketPath } from './system/places.ts';
+import { answers, checkSocketPath, makeRuntimeFolder, publish, removeStale, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
@@ -59,6 +60,8 @@ export class Agent implements AgentContext {
   #socket: string | undefined;
   #leaving: Promise<void> | undefined;
   #end: () => void = () => undefined;
+  /** All seeds were tried once. */
+  #onSearched: () => void = () => undefined;
 
   private constructor(
     cluster: Cluster,
@@ -68,7 +71,15 @@ export class Agent implements AgentContext {
   ) {
     this.#first = first;
     this.cluster = cluster;
-    this.catalog = new Catalog(cluster);
+    const searched = new Promise<void>((resolve) => {
+      this.#onSearched = resolve;
+    });
+    // Nobody knows a port that the system has just chosen.
+    const mayBeFound = !settings.values.bind?.endsWith(':0');
+    this.catalog = new Catalog(
+      cluster,
+      searched.then(() => (mayBeFound ? firstContact(cluster, systemClock(true)) : undefined)),
+    );
     this.shards = new ShardHealth(cluster, systemClock(true));
     this.services = new LocalServices(cluster, log, systemClock(true));
     this.kv = new KvStore(cluster);
@@ -119,6 +130,7 @@ export class Agent implements AgentContext {
       throw error;
     }
     agent.state = 'ready';
+    agent.#onSearched();
     agent.#operations.ready();
     return agent;
   }
@@ -138,7 +150,7 @@ export class Agent implements AgentContext {
     });
     view.publishOn(this.#server);
     if (socket === undefined) return;
-    restrict(socket, Number.parseInt(values.socketMode, 8));
+    publish(socket, Number.parseInt(values.socketMode, 8));
     this.#socket = socket;
   }
 

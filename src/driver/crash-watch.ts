@@ -14,8 +14,8 @@ const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
  * a process one by one, so its listener may still accept the first.
  */
 const QUICK_ATTEMPTS = 4;
-/** Attempts in a row, with pauses, that show that TCP is blocked. */
-const FAILURES_MAX = 3;
+/** TCP is blocked when an attempt fails this long after an earlier one, with no success between, ms. */
+const BLOCKED_MS = 5000;
 
 /**
  * Keeps an idle connection to one member (protocol §24.10). When a process ends, its system closes the
@@ -28,7 +28,8 @@ export class CrashWatch {
   #connection: StreamConnection | undefined;
   #cancelTimer: (() => void) | undefined;
   #pauseMs: number = PAUSE.firstMs;
-  #failures = 0;
+  /** The first failure of the present series; Infinity once that was reported. */
+  #failingSinceMs: number | undefined;
   #quickLeft = 0;
   #quickSinceMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
@@ -79,7 +80,7 @@ export class CrashWatch {
       isEndToEnd = !!theirView && !!local && bytesEqual(theirView, encodeEndpoints(local, remote));
       this.#cancelTimer?.();
       if (isHeld) {
-        this.#failures = 0;
+        this.#failingSinceMs = undefined;
         connection.persist?.();
       } else {
         engine.stats.streamsRejected++;
@@ -105,8 +106,11 @@ export class CrashWatch {
     else {
       this.#cancelTimer = this.#streams.world.after(this.#pauseMs, () => this.#connect(false));
       this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE.longestMs);
-      const { engine, turn } = this.#streams;
-      if (this.#failures++ === FAILURES_MAX) turn((nowMs) => engine.handleWatchBlocked(nowMs, this.target.name));
+      const { engine, turn, world } = this.#streams;
+      this.#failingSinceMs ??= world.now();
+      if (world.now() - this.#failingSinceMs < BLOCKED_MS) return;
+      this.#failingSinceMs = Number.POSITIVE_INFINITY;
+      turn((nowMs) => engine.handleWatchBlocked(nowMs, this.target.name));
     }
   }
 }

@@ -109,6 +109,8 @@ function largeBuffers(input: PoolInput): ArrayBuffer[] {
 }
 
 async function openThreads(workerFile: string): Promise<Threads> {
+  // piscina would keep the job of a thread that cannot start, and reject it unhandled at its end.
+  if (process.permission?.has('worker') === false) throw new Error('worker threads are not permitted');
   const options = { name: 'work', minThreads: 0, maxThreads: THREADS, idleTimeout: IDLE_MS };
   const pool = openPiscina(workerFile, {
     ...options,

@@ -98,8 +98,6 @@ export class Checker {
   readonly #changed: (isPassing: boolean) => void;
   #forget: () => void = () => {};
   #isPassing = true;
-  /** While a check is running, it is not started again. */
-  #isRunning = false;
   #isEnded = false;
   #passes = 0;
   /** Number of recent failures after it had worked. */
@@ -145,8 +143,6 @@ export class Checker {
 
   /** Resolves with the reason for the failure, or '' when the check passed. */
   #run(): Promise<string> {
-    if (this.#isRunning) return Promise.resolve(this.problem);
-    this.#isRunning = true;
     const { run, timeoutMs } = this.#plan;
     const late = new AbortController();
     return this.#clock.during(
@@ -156,7 +152,6 @@ export class Checker {
           late.abort();
         });
         const finish = (problem: string): void => {
-          this.#isRunning = false;
           forget();
           resolve(problem);
         };

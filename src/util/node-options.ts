@@ -1,10 +1,14 @@
 /** One argument, as Node splits NODE_OPTIONS: at spaces outside of double quotes. */
 const ARGUMENT = /(?:"(?:\\.|[^"\\])*"|[^ "])+/g;
-const PRELOAD = /^(-r|--require|--import|--(experimental[-_])?loader)(=|$)/;
-/** It is for code from --eval or stdin, and a thread that starts from a file refuses it. */
-const INPUT_TYPE = /^--input[-_]type(=|$)/;
+const PRELOAD = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/;
 /** With Yarn Plug'n'Play, packages cannot be read without these. */
 const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
+/**
+ * The options that matter to our threads: how modules and names are resolved, what is permitted, and how faults show.
+ * Node accepts process-wide ones, which hold anyway, only in a line that is unchanged, and it does not list them.
+ */
+const PER_THREAD =
+  /^(-C$|--(no-)?(conditions|preserve-symlinks|(experimental-)?(strip-types|transform-types|require-module|detect-module|permission)|allow-|addons|dns-result-order|network-family-autoselection|enable-source-maps|warnings|deprecation|disable-warning|trace-(warnings|deprecation)|unhandled-rejections))/;
 
 type Environment = Record<string, string | undefined>;
 
@@ -13,13 +17,14 @@ type Environment = Record<string, string | undefined>;
  * they open a port or call chdir().
  */
 export function workerOptions(env: Environment, keepsPreloads = false): { execArgv: string[]; env: Environment } {
-  const args = [...(env['NODE_OPTIONS']?.match(ARGUMENT) ?? [])];
-  const kept: string[] = [];
-  for (let arg = args.shift(); arg !== undefined; arg = args.shift()) {
-    const name = arg.replaceAll('"', '');
-    const isUnwanted = INPUT_TYPE.test(name) || (PRELOAD.test(name) && !keepsPreloads);
-    const option = isUnwanted && !name.includes('=') ? `${arg} ${args.shift()}` : arg;
-    if (!isUnwanted || YARN_HOOK.test(option)) kept.push(option);
+  const options: { readonly name: string; text: string }[] = [];
+  for (const arg of env['NODE_OPTIONS']?.match(ARGUMENT) ?? []) {
+    const [name, last] = [arg.replaceAll('"', '').replaceAll('_', '-'), options.at(-1)];
+    if (last && !name.startsWith('-')) last.text += ` ${arg}`;
+    else options.push({ name, text: arg });
   }
-  return { execArgv: [], env: { ...env, NODE_OPTIONS: kept.join(' ') } };
+  const kept = options.filter(({ name, text }) =>
+    PRELOAD.test(name) ? keepsPreloads || YARN_HOOK.test(text) : PER_THREAD.test(name),
+  );
+  return { execArgv: [], env: { ...env, NODE_OPTIONS: kept.map(({ text }) => text).join(' ') } };
 }

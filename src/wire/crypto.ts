@@ -229,3 +229,13 @@ export function nodeCipher(key: Uint8Array): Cipher {
     wipe() {},
   };
 }
+
+/** False for a key of 24 bytes on Deno, which has no AES-192-GCM. */
+export function hasCipherFor(key: Uint8Array): boolean {
+  try {
+    createCipheriv(algorithm(key), key, new Uint8Array(12));
+    return true;
+  } catch {
+    return false;
+  }
+}

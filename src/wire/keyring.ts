@@ -1,7 +1,7 @@
 import type { Cipher } from '../kernels/contract.ts';
 import { bytesEqual, toHex } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { hmac, setCipher } from './crypto.ts';
+import { hasCipherFor, hmac, setCipher } from './crypto.ts';
 
 /** Number of bytes in a fingerprint. */
 export const FINGERPRINT_BYTES = 8;
@@ -70,6 +70,8 @@ export class Keyring {
 
   /** Adds a key of 16, 24 or 32 bytes at the end. A known key keeps its place. Throws ERR_KEY_INVALID. */
   add(key: Uint8Array): void {
+    if (key.length === 24 && !hasCipherFor(key))
+      throw new HearsayError('ERR_KEY_INVALID', 'key: this runtime lacks AES-192, so use 16 or 32 bytes');
     if (key.length !== 16 && key.length !== 24 && key.length !== 32) {
       throw new HearsayError(
         'ERR_KEY_INVALID',

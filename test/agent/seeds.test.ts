@@ -5,11 +5,13 @@ import { writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import { join } from 'node:path';
+import { decode, encode } from 'dns-packet';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { AgentLogbook } from '../../src/agent/log.ts';
 import { MemberFinder } from '../../src/agent/seeds/member-finder.ts';
 import { kubernetesMembers } from '../../src/cluster/seeds/kubernetes.ts';
 import { parseSource, type Source } from '../../src/cluster/seeds/sources.ts';
+import { resolveSrv } from '../../src/cluster/seeds/srv.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
@@ -30,19 +32,31 @@ describe('a way to find members', () => {
 
   test('by DNS gives all addresses of a host, with the port', async () => {
     expect(await find('dns+localhost:1234')).toContain('127.0.0.1:1234');
-    expect(await find('dns+127.0.0.1')).toEqual(['127.0.0.1:7946']);
+    expect(await find('dns+127.0.0.1')).toEqual(['127.0.0.1']);
     await expect(find('dns+nobody.invalid')).rejects.toThrow('"nobody.invalid" could not be resolved');
   });
 
-  test('by SRV records gives the addresses and ports that they name', async () => {
+  test('by SRV records gives the addresses and ports that they name, also in a search domain', async () => {
     const server = createSocket('udp4');
-    server.on('message', (query, { port }) => server.send(answerWithSrv(query, 'localhost', 4567), port));
+    const asked: string[] = [];
+    server.on('message', (query, { port }) => {
+      const { id, questions } = decode(query);
+      asked.push(questions[0].name);
+      const noName = encode({ type: 'response', id, flags: 3, questions });
+      server.send(questions[0].name.endsWith('.test') ? answerWithSrv(query, 'localhost', 4567) : noName, port);
+    });
     server.bind(0, '127.0.0.1');
     await once(server, 'listening');
     const before = dns.getServers();
     dns.setServers([`127.0.0.1:${server.address().port}`]);
     try {
       expect(await find('dnssrv+_gossip._tcp.example.test')).toContain('127.0.0.1:4567');
+      asked.length = 0;
+      const resolvConf = 'search shop.svc.cluster.example cluster.test\noptions ndots:5\n';
+      expect(await resolveSrv('_gossip._tcp.web.shop.svc', undefined, resolvConf)).toMatchObject([{ port: 4567 }]);
+      expect(asked).toEqual(
+        ['shop.svc.cluster.example', 'cluster.test'].map((end) => `_gossip._tcp.web.shop.svc.${end}`),
+      );
     } finally {
       dns.setServers(before);
       server.close();
@@ -50,13 +64,10 @@ describe('a way to find members', () => {
   });
 
   test('by a command takes the addresses that it prints', async () => {
-    expect(await find('exec=echo 10.0.0.1; echo 10.0.0.2:99, ::1')).toEqual([
-      '10.0.0.1:7946',
-      '10.0.0.2:99',
-      '[::1]:7946',
-    ]);
+    expect(await find('exec=echo 10.0.0.1; echo 10.0.0.2:99, ::1')).toEqual(['10.0.0.1', '10.0.0.2:99', '::1']);
+    expect(await find(`exec=echo '"10.0.0.1" "fe80::1" "10.0.0.2:99"'`)).toEqual(['10.0.0.1', '10.0.0.2:99']);
     await expect(find('exec=echo no rights >&2; exit 4')).rejects.toThrow('it exited with code 4: no rights');
-    await expect(find('exec=echo Error: denied')).rejects.toThrow('expected "host:port"');
+    await expect(find('exec=echo Error:')).rejects.toThrow('expected "host:port"');
   });
 });
 

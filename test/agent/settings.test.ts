@@ -47,6 +47,11 @@ describe('the settings of the agent', () => {
     expect(values).toMatchObject({ join: ['a', 'b'], tags: { zone: 'x', role: 'db' }, name: 'second' });
   });
 
+  it('name a tag whose value is no text', () => {
+    const { problems } = read({ files: [file('null.json', '{ "tags": { "role": "web", "rack": null } }')] });
+    expect(problems.join()).toContain('expected a text for "rack", got null');
+  });
+
   it('understand the files of Serf, and name what has no effect here', () => {
     const text = `{
       // comments are allowed, and a comma at the end

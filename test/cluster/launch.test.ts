@@ -2,12 +2,14 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
 import { runNode } from '../../scripts/run.mjs';
 import { silentLogger } from '../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
+import { workerOptions } from '../../src/util/node-options.ts';
 import { startNode } from '../helpers/clusters.ts';
 import { ROOT } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
@@ -58,6 +60,53 @@ it.each(['--require "FILE"', '-r "FILE" --no-warnings', '--require="FILE"', '"--
     expect(await run(['--input-type=module', '-e', MODULE], { NODE_OPTIONS })).toBe('loaded\n1 js');
   },
 );
+
+it('a cluster starts beside a preload with options that hold for the whole process', async () => {
+  const file = join(scratch, 'trace.cjs');
+  writeFileSync(file, '');
+  const NODE_OPTIONS = `--require ${file}  --use-openssl-ca --title shop --v8-pool-size=2 --zero-fill-buffers`;
+  expect(await run(['-e', COMMONJS], { NODE_OPTIONS })).toBe('1 js');
+});
+
+it('a thread starts with what remains of all options that Node allows', async () => {
+  const kept = [...process.allowedNodeEnvironmentFlags]
+    .map((flag) => workerOptions({ NODE_OPTIONS: `${flag} x` }))
+    .filter(({ env }) => env.NODE_OPTIONS !== '');
+  expect(kept.length).toBeGreaterThan(10);
+  const refusals = [];
+  for (const options of kept) {
+    try {
+      await new Worker('', { ...options, eval: true, stderr: true }).on('error', () => {}).terminate();
+    } catch ({ message }) {
+      refusals.push(message);
+    }
+  }
+  expect(refusals.filter((message) => message.includes('not allowed'))).toEqual([]);
+});
+
+it('an inline cluster that may start no thread sends a large message and leaves', async () => {
+  const permission = process.allowedNodeEnvironmentFlags.has('--permission')
+    ? '--permission'
+    : '--experimental-permission';
+  const program = `
+    import { randomBytes } from 'node:crypto';
+    import { Cluster } from 'hearsay';
+    const a = await Cluster.start({ name: 'a', bind: '127.0.0.1:0', thread: 'inline' });
+    const b = await Cluster.start({ name: 'b', bind: '127.0.0.1:0', thread: 'inline', seeds: [a.self.address] });
+    await b.send('a', randomBytes(250_000).toString('hex'), { reliable: true });
+    await b.leave();
+    await a.leave();
+    console.log('left');`;
+  expect(await run([permission, '--allow-fs-read=*', '--no-warnings', '--input-type=module', '-e', program])).toBe(
+    'left',
+  );
+});
+
+it('a cluster starts where the system does not list its interfaces', async () => {
+  const hide = `require('node:os').networkInterfaces = () => { throw new Error('Unknown system error 97'); };`;
+  const program = COMMONJS.replace("bind: '127.0.0.1:0'", "bind: ':0', advertise: '127.0.0.1', thread: 'inline'");
+  expect(await run(['-e', hide + program])).toBe('1 js');
+});
 
 it("the hook of Yarn Plug'n'Play also runs in the engine's thread", async () => {
   const file = join(scratch, '.pnp.cjs');

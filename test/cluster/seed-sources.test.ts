@@ -14,6 +14,23 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
     expect(seeds.mock.calls.length).toBeGreaterThanOrEqual(3);
   });
 
+  test('stop() aborts the signal of a function that is running', async () => {
+    const signals: AbortSignal[] = [];
+    let isStarted = false;
+    const seeds = ({ signal }) => (isStarted ? new Promise(() => signals.push(signal)) : []);
+    const node = await startNode('a', { thread, seeds });
+    isStarted = true;
+    await vi.waitUntil(() => signals.length > 0, { timeout: 50_000 });
+    await node.stop();
+    expect(signals[0].reason).toMatchObject({ name: 'AbortError' });
+  });
+
+  test("an address without a port that a command prints is tried at the node's own port", async () => {
+    const { port } = (await startNode('a', { thread: 'inline', bind: '127.0.0.2:0' })).self;
+    const b = await startNode('b', { thread, bind: `127.0.0.3:${port}`, seeds: ['exec=echo 127.0.0.2'] });
+    await untilMembers(b, (members) => members.some(({ name }) => name === 'a'));
+  });
+
   test('a prefix is looked up before start() resolves', async () => {
     const { address } = (await startNode('a', { thread: 'inline' })).self;
     for (const seed of [`dns+${address.replace('127.0.0.1', 'localhost')}`, `exec=echo ${address}`]) {

@@ -79,6 +79,8 @@ test('a member knows the feature flags once it has opened them, and sees changes
   await sim.runAsync(2000);
   const second = await featureFlags(clusters[1]);
   expect([second.isOn('beta'), second.isOn('other')]).toEqual([true, false]);
+  clusters[1].map('flags').set('typed', 'on');
+  expect(second.isOn('typed')).toBe(false);
   second.set('beta', false);
   sim.until(() => !first.isOn('beta'), 2000);
 });

@@ -89,6 +89,15 @@ it('a member that takes no connections stays alive, and its watcher names it', (
   expect(unreached).toEqual([{ at: watcherOf(sim, 'n0'), type: 'unreached', name: 'n0', by: 'stream' }]);
 });
 
+it('a member whose TCP is dropped is named as soon as two connections have timed out', () => {
+  const sim = acquainted(5, { seed: 1, history: 0 }, 10_000);
+  const unreached = eventsOf(sim, 'unreached');
+  sim.rule(({ to, kind }) => (to === 'n0' && kind !== 'packet' ? 'drop' : undefined));
+  for (const stream of [...sim.node('n0').streams]) stream.reset();
+  sim.run(25_000);
+  expect(unreached).toContainEqual({ at: watcherOf(sim, 'n0'), type: 'unreached', name: 'n0', by: 'stream' });
+});
+
 it('nobody is named for lost packets, or for a death', () => {
   const sim = acquainted(10, { seed: 1, history: 0, network: { loss: 0.05 } }, 0);
   const unreached = eventsOf(sim, 'unreached');

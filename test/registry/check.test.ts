@@ -28,7 +28,7 @@ describe('a check', () => {
     expect(checker.problem).toBe('');
   });
 
-  it('a health check that hangs fails after its time, its signal aborts, and it is not called twice', async () => {
+  it('a health check that hangs fails after its time, its signal aborts, and it runs again', async () => {
     const signals: AbortSignal[] = [];
     const { told, checker, forward } = startChecker({
       run: (signal) => new Promise(() => signals.push(signal)),
@@ -40,7 +40,7 @@ describe('a check', () => {
     await first;
     for (let i = 0; i < 10; i++) await forward(100);
     expect(told).toEqual([false]);
-    expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+    expect(signals.slice(0, 5).map(({ aborted }) => aborted)).toEqual(Array(5).fill(true));
     expect(checker.problem).toBe('no result after 50 ms');
   });
 

@@ -21,11 +21,17 @@ export function healthRoutes(agent: AgentContext): readonly Route[] {
       path: '/readyz',
       access: 'open',
       summary:
-        'Readiness: 200, also when alone. 503 while starting, leaving, or unreachable at the advertised address.',
+        'Readiness: 200, also when alone. 503 until it knows the services of its cluster, while leaving, and when unreachable at the advertised address.',
       handle: () => {
-        const state = agent.state === 'ready' && !agent.cluster.isReachable ? UNREACHABLE : agent.state;
+        const state = readinessOf(agent);
         return text(withProblems(state), state === 'ready' ? 200 : 503);
       },
     },
   ];
+}
+
+function readinessOf({ state, cluster, catalog }: AgentContext): string {
+  if (state !== 'ready') return state;
+  if (!cluster.isReachable) return UNREACHABLE;
+  return catalog.registry ? 'ready' : 'joining';
 }

@@ -15,6 +15,7 @@ import { keyringRoutes } from './keyring.ts';
 import { mapValueRoutes } from './map-values.ts';
 import { mapRoutes } from './maps.ts';
 import { membersRoute } from './members.ts';
+import { waitingUntilKnown } from './not-known-yet.ts';
 import { withOpenApi } from './openapi.ts';
 import { selfRoute } from './self.ts';
 import { serviceRoutes } from './services.ts';
@@ -46,5 +47,5 @@ export function routesOf(agent: AgentContext, view: View, clock: Clock): readonl
     trafficRoute(agent, clock),
     ...pageRoutes(),
   ]);
-  return countRequests(agent, refusingForeignWrites(agent, routes));
+  return countRequests(agent, waitingUntilKnown(agent, refusingForeignWrites(agent, routes), clock));
 }

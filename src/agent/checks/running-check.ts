@@ -41,7 +41,7 @@ export class RunningCheck {
   #successes = 0;
   #failures = 0;
   /** When somebody said last that it works, for checks with a time to live. */
-  #reportedAt: number;
+  #reportedMs: number;
   #isSecond = true;
   #forgetNext = (): void => undefined;
   #forgetGivingUp = (): void => undefined;
@@ -52,7 +52,7 @@ export class RunningCheck {
     this.#host = host;
     this.#status = before?.status ?? definition.status;
     this.output = before?.output ?? '';
-    this.#reportedAt = host.clock.now();
+    this.#reportedMs = host.clock.now();
     this.#watchCritical();
   }
 
@@ -60,10 +60,18 @@ export class RunningCheck {
     return this.#status;
   }
 
-  start(): void {
+  /** When somebody last said how it is, ms since 1970. */
+  get reportedAt(): number {
+    const { clock } = this.#host;
+    return Math.round(clock.wallMs() - (clock.now() - this.#reportedMs));
+  }
+
+  /** `reportedAt`: the last report before a restart of the agent. */
+  start(reportedAt = Number.POSITIVE_INFINITY): void {
     const { way } = this.definition;
     if (way.type === 'fixed') return;
-    if (way.type === 'ttl') this.#forgetNext = this.#host.clock.after(way.ttlMs, () => this.#expire(way.ttlMs));
+    this.#reportedMs -= Math.max(0, this.#host.clock.wallMs() - reportedAt);
+    if (way.type === 'ttl') this.#expire(way.ttlMs);
     else void this.#run(way);
   }
 
@@ -75,7 +83,7 @@ export class RunningCheck {
 
   /** Somebody says how it is, which only checks with a time to live allow. */
   report(status: CheckStatus, output: string): void {
-    this.#reportedAt = this.#host.clock.now();
+    this.#reportedMs = this.#host.clock.now();
     this.#set(status, output.slice(0, OUTPUT_BYTES));
   }
 
@@ -145,7 +153,7 @@ export class RunningCheck {
 
   /** Nobody has to reset a timer with each report: what was reported meanwhile is looked at here. */
   #expire(ttlMs: number): void {
-    const leftMs = this.#reportedAt + ttlMs - this.#host.clock.now();
+    const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     if (leftMs <= 0 && this.#status !== 'critical') this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);
     this.#forgetNext = this.#host.clock.after(leftMs > 0 ? leftMs : ttlMs, () => this.#expire(ttlMs));
   }

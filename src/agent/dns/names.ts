@@ -39,6 +39,11 @@ export class Names {
     this.#clock = clock;
   }
 
+  /** False while the agent has just started, and cannot say that a name does not exist. */
+  get isComplete(): boolean {
+    return this.#catalog.registry !== undefined;
+  }
+
   /**
    * Instances that accept calls. Without a datacenter: those of ours, or all when ours has none. undefined:
    * the services of the other members are not here yet, so nobody can say that there are none.

@@ -27,6 +27,8 @@ interface Target {
 }
 
 const PRIORITY = 1;
+/** Longest chain of CNAME records in one answer. */
+const ALIASES_MAX = 8;
 /** When others get a new copy of the zone, try again, and give up, s. Nobody has a copy. */
 const COPY_TIMES = [3600, 600, 86_400] as const;
 /** Some programs refuse an answer with other names. The domain needs some of the 253 characters. */
@@ -71,6 +73,7 @@ export class Responder {
     const asked = readAsked(query.name, this.#options.domains);
     if (asked.kind === 'foreign') return RCODE.refused;
     const result = this.#writeAnswer(query, asked);
+    if (result === RCODE.noName && !this.#names.isComplete) return RCODE.failure;
     const domain = domainOf(query.name);
     const isOurs = this.#options.domains.includes(domain);
     if (result !== RCODE.failure && isOurs && !this.#writer.hasAnswer) this.#writeStart(domain, 'authority');
@@ -78,14 +81,14 @@ export class Responder {
   }
 
   /** Returns RCODE.ok without a record when there is something of this name, but not of this type. */
-  #writeAnswer(query: Query, asked: Asked): number {
+  #writeAnswer(query: Query, asked: Asked, aliases: readonly string[] = []): number {
     switch (asked.kind) {
       case 'service': {
         const found = this.#names.instances(asked.name, asked.tag, asked.datacenter);
         if (!found) return RCODE.failure;
         if (found.length === 0) return RCODE.noName;
         if (query.type === TYPE.SRV) this.#writeServices(query, found);
-        else this.#writeAddresses(query, found);
+        else this.#writeAddresses(query, found, aliases);
         return RCODE.ok;
       }
       case 'node': {
@@ -130,8 +133,9 @@ export class Responder {
     for (const [host, ip] of addresses) this.#writeAddress('additional', host, ip, TYPE.ANY);
   }
 
-  /** Several instances at one address give one record. */
-  #writeAddresses({ name, type }: Query, instances: readonly Instance[]): void {
+  /** Several instances at one address give one record. `aliases` are the names that have led here. */
+  #writeAddresses(query: Query, instances: readonly Instance[], aliases: readonly string[]): void {
+    const { name, type } = query;
     const written = new Set<string>();
     let elsewhere: Target | undefined;
     for (const instance of inRandomOrder(instances)) {
@@ -143,7 +147,13 @@ export class Responder {
     }
     // A name may have one alias, and then nothing beside it, of no type.
     const isAlias = elsewhere && instances.every(({ host }) => !parseIp(host));
-    if (elsewhere && isAlias) this.#writeName(name, TYPE.CNAME, elsewhere.name);
+    if (!elsewhere || !isAlias) return;
+    this.#writeName(name, TYPE.CNAME, elsewhere.name);
+    // Stub resolvers and dnsmasq do not ask again for the alias.
+    const [next, chain] = [elsewhere.name.toLowerCase(), [...aliases, name]];
+    const asked = readAsked(next, this.#options.domains);
+    if (asked.kind !== 'foreign' && type !== TYPE.CNAME && !chain.includes(next) && chain.length < ALIASES_MAX)
+      this.#writeAnswer({ ...query, name: next }, asked, chain);
   }
 
   #writeNode({ name, type }: Query, { host, tags }: Member): void {

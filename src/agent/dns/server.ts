@@ -1,12 +1,13 @@
-import { createSocket, type RemoteInfo, type Socket as UdpSocket } from 'node:dgram';
+import type { RemoteInfo, Socket as UdpSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
-import { createServer, isIPv6, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { formatHostPort } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Budget } from './budget.ts';
 import { QUERY_BYTES_MAX } from './format.ts';
 import { DNS_LIMITS } from './limits.ts';
+import { UdpSockets } from './udp-sockets.ts';
 
 /** Makes the answer to a packet; undefined when there must be none. */
 export type Answer = (packet: Uint8Array, isStream: boolean, bytesMax?: number) => Buffer | undefined;
@@ -31,21 +32,22 @@ export class DnsServer {
   /** An IP. */
   readonly host: string;
   readonly port: number;
-  readonly #udp: UdpSocket;
+  readonly #udp: UdpSockets;
   readonly #tcp: Server;
   readonly #connections = new Set<Socket>();
   readonly #budget: Budget;
   readonly #options: DnsServerOptions;
 
-  private constructor(options: DnsServerOptions, host: string, udp: UdpSocket, tcp: Server, port: number) {
+  private constructor(options: DnsServerOptions, host: string, tcp: Server, port: number) {
     this.#options = options;
     this.host = host;
     this.port = port;
     this.#budget = new Budget(host);
-    this.#udp = udp;
+    this.#udp = new UdpSockets(host, port, {
+      onPacket: (...given) => this.#answerPacket(...given),
+      onFault: options.onFault,
+    });
     this.#tcp = tcp;
-    udp.on('error', options.onFault);
-    udp.on('message', (packet, from) => this.#answerPacket(packet, from));
     tcp.on('error', options.onFault);
     tcp.on('connection', (connection) => this.#serve(connection));
     tcp.maxConnections = DNS_LIMITS.connections;
@@ -60,19 +62,15 @@ export class DnsServer {
     );
     for (let attempt = 1; ; attempt++) {
       const tcp = createServer();
-      const udp = createSocket({ type: isIPv6(host) ? 'udp6' : 'udp4', lookup: keepAddress });
+      let server: DnsServer | undefined;
       try {
         tcp.listen(port, host);
         await once(tcp, 'listening');
-        const bound = (tcp.address() as { readonly port: number }).port;
-        // It listens at once, because it has nothing to look up.
-        const isBound = once(udp, 'listening');
-        udp.bind(bound, host);
-        await isBound;
-        return new DnsServer(options, host, udp, tcp, bound);
+        server = new DnsServer(options, host, tcp, (tcp.address() as { readonly port: number }).port);
+        await server.#udp.open();
+        return server;
       } catch (cause) {
-        tcp.close();
-        udp.close();
+        await server?.close();
         if (port === 0 && attempt < ATTEMPTS) continue;
         const message = `dns: cannot listen on ${formatHostPort(host, port)}: ${(cause as Error).message}`;
         throw new HearsayError('ERR_BIND_FAILED', message, { cause });
@@ -87,14 +85,14 @@ export class DnsServer {
     await once(this.#tcp, 'close');
   }
 
-  #answerPacket(packet: Buffer, { address, port }: RemoteInfo): void {
+  #answerPacket(packet: Buffer, { address, port }: RemoteInfo, udp: UdpSocket): void {
     // Nobody can be reached there.
     if (port === 0) return;
     const answer = this.#answer(packet, false, this.#budget.bytesAllowed(address, performance.now()));
     if (!answer) return;
     this.#budget.spend(address, answer.length);
-    if (this.#udp.getSendQueueSize() > DNS_LIMITS.unsentBytes) return;
-    this.#udp.send(answer, port, address, ignoreLoss);
+    if (udp.getSendQueueSize() > DNS_LIMITS.unsentBytes) return;
+    udp.send(answer, port, address, ignoreLoss);
   }
 
   #answer(packet: Uint8Array, isStream: boolean, bytesMax?: number): Buffer | undefined {
@@ -138,15 +136,6 @@ export class DnsServer {
       answerAll();
     });
   }
-}
-
-/** dgram would look up each address, although it is an IP already. */
-function keepAddress(
-  address: string,
-  _: unknown,
-  callback: (error: null, address: string, family: number) => void,
-): void {
-  callback(null, address, isIPv6(address) ? 6 : 4);
 }
 
 /** The client asks again. */

@@ -1,3 +1,4 @@
+import { DEFAULT_PORT } from '../../cluster/input/resolve.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
 
@@ -27,7 +28,7 @@ export class MemberFinder {
   readonly #problems = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
   #pauseMs = FIRST_PAUSE_MS;
-  #isStopped = false;
+  readonly #ending = new AbortController();
 
   constructor(cluster: Cluster, log: FinderLog, sources: readonly Source[]) {
     this.#cluster = cluster;
@@ -45,14 +46,26 @@ export class MemberFinder {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#ending.abort();
     clearTimeout(this.#timer);
+  }
+
+  get #isStopped(): boolean {
+    return this.#ending.signal.aborted;
   }
 
   async #attempt(): Promise<void> {
     const found = await Promise.all(this.#sources.map((source) => this.#ask(source)));
     if (this.#isStopped) return;
-    const known = new Set(this.#cluster.members().map(({ address }) => address));
+    // An address without a port is tried at the default port and at ours.
+    const ownPort = this.#cluster.self.port;
+    const known = new Set(
+      this.#cluster
+        .members()
+        .flatMap(({ address, host, port }) =>
+          port === DEFAULT_PORT || port === ownPort ? [address, host] : [address],
+        ),
+    );
     const unknown = [...new Set(found.flat())].filter((address) => !known.has(address));
     await this.#join(shuffled(unknown).slice(0, ADDRESSES_PER_JOIN));
     if (this.#isStopped) return;
@@ -65,13 +78,13 @@ export class MemberFinder {
 
   async #ask(source: Source): Promise<string[]> {
     try {
-      const addresses = await source.find();
+      const addresses = await source.find(this.#ending.signal);
       if (this.#problems.delete(source.text)) this.#log.info({ source: source.text }, 'members can be looked up again');
       return addresses;
     } catch (error) {
       const { message } = error as Error;
       // It is said once, not at each attempt.
-      if (this.#problems.get(source.text) !== message)
+      if (this.#problems.get(source.text) !== message && !this.#isStopped)
         this.#log.warn({ source: source.text, problem: message }, 'members could not be looked up');
       this.#problems.set(source.text, message);
       return [];

@@ -1,11 +1,10 @@
 import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
+import { caughtUp } from './caught-up.ts';
 import { ServiceHealth } from './service-health.ts';
 
 /** Where members without a zone are. Consul has the same name for it. */
 export const DATACENTER = 'dc1';
-/** How long the first request waits for the services of the other members, ms. */
-const FIRST_MS = 2000;
 /** The registry is a view of this map. */
 const MAP = 'hearsay.services';
 
@@ -15,6 +14,8 @@ const MAP = 'hearsay.services';
 export class Catalog {
   /** Resolves when somebody has opened it. */
   readonly whenOpened: Promise<Registry>;
+  /** Resolves when the agent has joined its cluster, or has reason to think that it is alone. */
+  readonly joined: Promise<void>;
   readonly health: ServiceHealth;
   readonly #cluster: Cluster;
   #isOpen: (registry: Registry) => void = () => undefined;
@@ -23,7 +24,8 @@ export class Catalog {
   /** Names of services that have capitals, by their lower case. */
   readonly #spellings = new Map<string, string[]>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, joined = Promise.resolve()) {
+    this.joined = joined;
     this.#cluster = cluster;
     this.health = new ServiceHealth(cluster);
     this.whenOpened = new Promise((resolve) => {
@@ -31,7 +33,7 @@ export class Catalog {
     });
   }
 
-  /** Resolves when the services of the other members are here, or after two seconds with what there is. */
+  /** Resolves when the services of the other members are here. */
   open(): Promise<Registry> {
     this.#opening ??= this.#open();
     return this.#opening;
@@ -101,9 +103,8 @@ export class Catalog {
   async #open(): Promise<Registry> {
     const registry = this.#cluster.registry();
     this.health.track(registry);
-    // It answers with what it has, when the others are slow.
-    const isHere = this.#cluster.map(MAP).synced({ signal: AbortSignal.timeout(FIRST_MS) });
-    await isHere.catch(() => undefined);
+    await this.joined;
+    await caughtUp(this.#cluster.map(MAP));
     for (const name of registry.allNames) this.#noteSpelling(registry, name);
     // Followers are called in the middle of a change.
     registry.follow((name) => queueMicrotask(() => this.#noteSpelling(registry, name)));

@@ -56,6 +56,7 @@ export class LocalServices {
   #last: Promise<unknown> = Promise.resolve();
   readonly #followers: (() => void)[] = [];
   #file: SavedFile | undefined;
+  #onReport: (() => void) | undefined;
 
   constructor(cluster: Cluster, log: AgentLog, clock: Clock) {
     this.#cluster = cluster;
@@ -70,6 +71,11 @@ export class LocalServices {
   /** Calls `listener` for every change of a definition or a status. */
   follow(listener: () => void): void {
     this.#followers.push(listener);
+  }
+
+  /** Calls `listener` whenever the deadline of a TTL check moves. */
+  followReports(listener: () => void): void {
+    this.#onReport = listener;
   }
 
   /** From now on this file follows every change. */
@@ -157,10 +163,10 @@ export class LocalServices {
   }
 
   /** False when it belongs to a service that is not here. Throws ERR_ARGUMENT_INVALID. */
-  registerCheck(definition: CheckDefinition, origin: Origin): boolean {
+  registerCheck(definition: CheckDefinition, origin: Origin, reportedAt?: number): boolean {
     if (definition.serviceId !== '' && !this.#services.has(definition.serviceId)) return false;
     this.#assertCapacity([definition]);
-    this.#add(definition, origin);
+    this.#add(definition, origin, reportedAt);
     this.#update(definition.serviceId, true);
     this.#notify();
     return true;
@@ -181,6 +187,7 @@ export class LocalServices {
     if (!check) return 'unknown';
     if (check.definition.way.type !== 'ttl') return 'not ttl';
     check.report(status, output);
+    this.#onReport?.();
     return 'done';
   }
 
@@ -231,14 +238,15 @@ export class LocalServices {
     return [...(this.#byService.get(serviceId)?.keys() ?? [])];
   }
 
-  #add(definition: CheckDefinition, origin: Origin): void {
+  #add(definition: CheckDefinition, origin: Origin, reportedAt?: number): void {
     const { id, serviceId } = definition;
     const before = this.#checks.get(id)?.running;
     this.#remove(id);
     const check = { running: new RunningCheck(definition, this.#host, before), origin };
     this.#checks.set(id, check);
     this.#byService.set(serviceId, (this.#byService.get(serviceId) ?? new Map()).set(id, check));
-    check.running.start();
+    check.running.start(reportedAt);
+    if (definition.way.type === 'ttl') this.#onReport?.();
   }
 
   #remove(id: string): void {

@@ -8,6 +8,7 @@ import type { SavedFile } from '../system/saved-files.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
 import type { LocalServices } from './local-services.ts';
+import { keepReports } from './ttl-reports.ts';
 
 const FILE = 'services.json';
 /** The version of the file's format. */
@@ -59,7 +60,7 @@ export class ServiceSources {
     const file = files.add(join(folder, FILE), (path) =>
       writeAtomically(path, [Buffer.from(JSON.stringify(this.#kept))]),
     );
-    await this.#restore(file, settings);
+    await this.#restore(file, settings, await keepReports(folder, this.#services, files));
     this.#services.keepIn(file);
   }
 
@@ -84,12 +85,13 @@ export class ServiceSources {
   }
 
   /** Registers what programs had registered, and the services of the settings. */
-  async #restore(file: SavedFile, settings: ServiceSettings): Promise<void> {
+  async #restore(file: SavedFile, settings: ServiceSettings, reports: ReadonlyMap<string, unknown>): Promise<void> {
     const { services, checks } = await read(file);
     const errors: unknown[] = [];
     const registerCheck = (check: CheckDefinition): boolean => {
       try {
-        return this.#services.registerCheck(check, 'program');
+        const reportedAt = reports.get(check.id);
+        return this.#services.registerCheck(check, 'program', typeof reportedAt === 'number' ? reportedAt : undefined);
       } catch (error) {
         errors.push(error);
         return true;

@@ -150,7 +150,9 @@ export const PAIRS: Kind<Pairs> = {
     const given = joinedObject(written);
     const pairs = typeof given === 'string' ? parsePairs(given) : isRecord(given) ? Object.entries(given) : undefined;
     const texts = pairs?.map(([name, value]) => [name, parseText(value)] as const);
-    const isWrong = texts?.some(([name, value]) => value === undefined || (name === '' && typeof given === 'string'));
+    const [wrong, value] = pairs?.find((_, i) => texts?.[i]?.[1] === undefined) ?? [];
+    if (wrong !== undefined) throw new Refusal(`expected a text for ${JSON.stringify(wrong)}`, value);
+    const isWrong = typeof given === 'string' && texts?.some(([name]) => name === '');
     return texts && !isWrong ? (Object.fromEntries(texts) as Pairs) : undefined;
   }),
   merge: (first, second) => ({ ...first, ...second }),

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,6 +14,8 @@ export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
+/** On Windows an agent has a named pipe, and an empty file in the place of its socket, by which it is found. */
+const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /** A longer name is shortened, and gets a hash of so many characters. */
@@ -36,7 +38,7 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
 
 /** Path of the socket of the agent with this name. */
 export function socketPath(name: string, folder: string = runtimeFolder()): string {
-  if (process.platform === 'win32') return `\\\\.\\pipe\\hearsay-${fileName(name)}`;
+  if (process.platform === 'win32') return PIPE + fileName(name);
   return join(folder, `${fileName(name, nameBytesMaxIn(folder))}${SUFFIX}`);
 }
 
@@ -63,7 +65,6 @@ export function checkSocketPath(socket: string): void {
  * agent.
  */
 export function makeRuntimeFolder(folder: string = runtimeFolder()): void {
-  if (process.platform === 'win32') return;
   if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
   const { uid, mode } = lstatSync(folder);
   const self = process.getuid?.();
@@ -86,8 +87,8 @@ function socketsIn(folder: string): (LocalAgent & { readonly since: number })[] 
     return readdirSync(folder)
       .filter((file) => file.endsWith(SUFFIX))
       .map((file) => {
-        const socket = join(folder, file);
-        return { name: file.slice(0, -SUFFIX.length), socket, since: statSync(socket).mtimeMs };
+        const [name, path] = [file.slice(0, -SUFFIX.length), join(folder, file)];
+        return { name, socket: process.platform === 'win32' ? PIPE + name : path, since: statSync(path).mtimeMs };
       });
   } catch {
     // There is no such folder, or it is none of ours.
@@ -111,9 +112,15 @@ export function answers(socket: string): Promise<boolean> {
 
 /** Removes the socket of an agent that was killed. */
 export async function removeStale(socket: string): Promise<void> {
-  if (process.platform !== 'win32' && !(await answers(socket))) rmSync(socket, { force: true });
+  if (!(await answers(socket))) rmSync(fileOf(socket), { force: true });
 }
 
-export function restrict(socket: string, mode = 0o600): void {
-  if (process.platform !== 'win32') chmodSync(socket, mode);
+/** Lets those find and use a listening socket whom `mode` allows. */
+export function publish(socket: string, mode: number): void {
+  if (process.platform === 'win32') writeFileSync(fileOf(socket), '');
+  else chmodSync(socket, mode);
+}
+
+function fileOf(socket: string): string {
+  return socket.startsWith(PIPE) ? join(runtimeFolder(), socket.slice(PIPE.length) + SUFFIX) : socket;
 }

@@ -89,6 +89,8 @@ export interface Summary {
   readonly health: number;
   /** Zones that no member of the agent's zone reaches. Undefined when there is none. */
   readonly lostZones?: readonly string[];
+  /** Present until the agent knows the members and services of its cluster. */
+  readonly isJoining?: true;
   /** Services without a passing instance: how many, and the first 16. Undefined when there is none. */
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
   /** Unavailable shards and discarded state: how many problems, and the first 16. Undefined without any. */

@@ -299,6 +299,7 @@ export class View implements Channel {
       left: columns.count('l'),
       blocked,
       health: this.#inquiries.health,
+      ...(!this.#agent.catalog.registry && { isJoining: true }),
       ...(this.#lostZones.size > 0 && { lostZones: [...this.#lostZones].sort() }),
       ...(down.length > 0 && { downServices: { count: down.length, names: down.slice(0, NAMED_MAX) } }),
       ...(problems.length > 0 && { shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX) } }),

@@ -47,6 +47,7 @@ export class PacedBridge implements Bridge {
   readonly #bridge: Bridge;
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #onClose: (() => void) | undefined;
   readonly #lanes = new Map<string, Lane>();
   /** Lanes with a call that may start. They take turns. */
   readonly #ready = new Set<Lane>();
@@ -54,10 +55,11 @@ export class PacedBridge implements Bridge {
   #bytes = 0;
   #onProgress: (() => void) | undefined;
 
-  constructor(bridge: Bridge, clock: Clock, bytesMax = SEND_QUEUE_BYTES) {
+  constructor(bridge: Bridge, clock: Clock, bytesMax = SEND_QUEUE_BYTES, onClose?: () => void) {
     this.#bridge = bridge;
     this.#clock = clock;
     this.#bytesMax = bytesMax;
+    this.#onClose = onClose;
   }
 
   get hello(): RuntimeHello {
@@ -81,6 +83,7 @@ export class PacedBridge implements Bridge {
   }
 
   close(): Promise<void> {
+    this.#onClose?.();
     return this.#bridge.close();
   }
 

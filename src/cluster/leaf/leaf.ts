@@ -76,6 +76,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   readonly #socket: DgramSocket;
   #timer: NodeJS.Timeout | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
+  /** Ends a running lookup of seeds. */
+  readonly #lookups = new AbortController();
   #stopping: Promise<void> | undefined;
   #forgetSignal: () => void = () => {};
   #isNameTaken = false;
@@ -126,7 +128,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);
     const engine = await import('../../leaf/engine.ts');
-    const leaf = new Leaf(settings, await resolved(settings), engine.LeafEngine);
+    const leaf = new Leaf(settings, await resolved(settings, signal), engine.LeafEngine);
     await leaf.#socket.open();
     if (signal?.aborted) {
       await leaf.stop();
@@ -272,6 +274,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   async #shutDown(): Promise<void> {
     this.#forgetSignal();
+    this.#lookups.abort();
     this.#endStart();
     clearTimeout(this.#timer);
     clearInterval(this.#resolver);
@@ -344,7 +347,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /** The addresses behind the names may have changed while no core member was there. */
   async #resolveAgain(): Promise<void> {
-    if (this.cores.length === 0) this.#engine.seeds = await resolved(this.#settings).catch(() => []);
+    if (this.cores.length === 0)
+      this.#engine.seeds = await resolved(this.#settings, this.#lookups.signal).catch(() => []);
   }
 
   /** Sets the timer for the engine. */
@@ -411,8 +415,13 @@ function sealOf({ keys, label }: LeafSettings): PacketSeal {
   });
 }
 
-async function resolved({ seeds, lookUp }: LeafSettings): Promise<readonly Address[]> {
-  const { others, neighbours, problems } = await findSeeds(seeds, () => false, undefined, lookUp);
+async function resolved({ seeds, lookUp }: LeafSettings, stopped?: AbortSignal): Promise<readonly Address[]> {
+  const { others, neighbours, problems } = await findSeeds(
+    seeds,
+    () => false,
+    undefined,
+    (source) => lookUp(source, stopped),
+  );
   if (others.length > 0) return [...others, ...neighbours];
   throw new HearsayError('ERR_RESOLVE_FAILED', problems.join('; '));
 }

@@ -93,7 +93,7 @@ const VIRTUAL_INTERFACE = /^(docker|br-[0-9a-f]{12}$|virbr|veth|cni|podman|lx[cd
  * are no others.
  */
 function outerAddresses(): NetworkInterface[] {
-  const usable = Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
+  const usable = interfaces().flatMap(([name, entries]) =>
     entries.filter(({ internal, address }) => !internal && !isLinkLocal(address)).map((entry) => ({ name, entry })),
   );
   const outer = usable.filter(({ name }) => !VIRTUAL_INTERFACE.test(name));
@@ -126,8 +126,18 @@ export function isOwnIp(ip: Uint8Array): boolean {
 }
 
 function ownAddresses(): NetworkInterface[] {
-  return Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return interfaces().flatMap(([, entries]) => entries);
 }
+
+/** The addresses of each interface. Empty where a sandbox hides them, as systemd does without AF_NETLINK. */
+export function interfaces(): [name: string, entries: NetworkInterface[]][] {
+  try {
+    return Object.entries(networkInterfaces()).map(([name, entries = []]) => [name, entries]);
+  } catch {
+    return [];
+  }
+}
+
 type NetworkInterface = NonNullable<ReturnType<typeof networkInterfaces>[string]>[number];
 
 function isPrivateV4(text: string): boolean {

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Clock } from '../../util/clock.ts';
 import type { HearsayError } from '../../util/errors.ts';
 import { aborted, calledFromHere } from '../bridge/abort.ts';
@@ -8,18 +9,24 @@ import { WorkerBridge } from './worker-bridge.ts';
 
 /** Starts the runtime of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
 export async function startRuntime(
-  { settings, hooks, thread, requireJoin }: ResolvedOptions,
+  { settings, hooks: given, thread, requireJoin }: ResolvedOptions,
   sink: RuntimeSink,
   clock: Clock,
   signal: AbortSignal | undefined,
 ): Promise<Bridge> {
+  const { lookUp } = given;
+  const lookups = new AbortController();
+  const hooks = { ...given, ...(lookUp && { lookUp: (source: string) => lookUp(source, lookups.signal) }) };
+  // Each source that is being looked up listens.
+  setMaxListeners(0, lookups.signal);
   try {
     const bridge =
       thread === 'worker'
         ? await WorkerBridge.start(settings, hooks, requireJoin, sink, signal)
         : await (await import('./inline-bridge.ts')).startInline(settings, hooks, requireJoin, sink, signal);
-    return new PacedBridge(bridge, clock);
+    return new PacedBridge(bridge, clock, undefined, () => lookups.abort());
   } catch (error) {
+    lookups.abort();
     throw signal?.aborted ? aborted(signal) : calledFromHere(error);
   }
 }

@@ -30,6 +30,7 @@ export async function kubernetesMembers(
   text: string,
   env: NodeJS.ProcessEnv = process.env,
   folder = ACCOUNT_FOLDER,
+  signal?: AbortSignal,
 ): Promise<string[]> {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = env;
   if (!host) throw new Error('KUBERNETES_SERVICE_HOST is not set, so this is not a pod');
@@ -38,6 +39,7 @@ export async function kubernetesMembers(
   const list = await getJson({
     host,
     port,
+    signal: AbortSignal.any([AbortSignal.timeout(REQUEST_MS), ...(signal ? [signal] : [])]),
     ca: account('ca.crt'),
     // Kubernetes writes a new token each hour.
     headers: { authorization: `Bearer ${account('token')}`, accept: 'application/json' },
@@ -56,7 +58,7 @@ export async function kubernetesMembers(
 function getJson(options: object): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const { get } = process.getBuiltinModule('node:https');
-    const request = get({ ...options, signal: AbortSignal.timeout(REQUEST_MS) }, (response) => {
+    const request = get(options, (response) => {
       const pieces: Buffer[] = [];
       let bytes = 0;
       response.on('data', (piece: Buffer) => {

@@ -1,12 +1,13 @@
 import { errorMessage } from '../../util/error-message.ts';
 import { printable } from '../../util/printable.ts';
+import { whenAborted } from '../bridge/abort.ts';
 import { seedProblems } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
 import { SEED_FUNCTION, splitSource } from './prefixes.ts';
 
 /**
  * Returns the present seeds, "host:port" each, for example from a cloud's API. It is called at the start and at each
- * retry. `signal` aborts after 10 s. A call that fails or takes longer counts as a seed that did not answer.
+ * retry. `signal` aborts after 10 s, and at stop(). A call that fails or takes longer counts as a seed that did not answer.
  */
 export type SeedFunction = (options: {
   /** Aborts when the result is no longer awaited. */
@@ -23,7 +24,7 @@ export interface SourceResult {
 }
 
 /** Asks a source. It runs on the application's thread, so that a command cannot delay the engine. Never rejects. */
-export type SeedLookup = (source: string) => Promise<SourceResult>;
+export type SeedLookup = (source: string, stopped?: AbortSignal) => Promise<SourceResult>;
 
 /** Without a limit, one call that hangs would end all retries. ms. */
 const FUNCTION_MS = 10_000;
@@ -34,7 +35,7 @@ export function readSeeds(given: unknown): SourceResult & { readonly lookUp: See
     return {
       seeds: [SEED_FUNCTION],
       problems: [],
-      lookUp: (source) => ask(source, () => inTime(given as SeedFunction)),
+      lookUp: (source, stopped) => ask(source, () => inTime(given as SeedFunction, stopped)),
     };
   const problems = Array.isArray(given)
     ? seedProblems(given, (seed) => splitSource(seed) !== undefined)
@@ -42,8 +43,8 @@ export function readSeeds(given: unknown): SourceResult & { readonly lookUp: See
   return { seeds: problems.length > 0 ? [] : [...(given as string[])], problems, lookUp: askPrefixed };
 }
 
-function askPrefixed(source: string): Promise<SourceResult> {
-  return ask(source, async () => (await import('./sources.ts')).parseSource(source)?.find());
+function askPrefixed(source: string, stopped?: AbortSignal): Promise<SourceResult> {
+  return ask(source, async () => (await import('./sources.ts')).parseSource(source)?.find(stopped));
 }
 
 async function ask(source: string, find: () => Promise<unknown>): Promise<SourceResult> {
@@ -59,14 +60,20 @@ async function ask(source: string, find: () => Promise<unknown>): Promise<Source
   }
 }
 
-function inTime(find: SeedFunction): Promise<unknown> {
+function inTime(find: SeedFunction, stopped: AbortSignal | undefined): Promise<unknown> {
   const controller = new AbortController();
-  let timer: NodeJS.Timeout | undefined;
+  const { signal } = controller;
+  const timer = setTimeout(
+    () => controller.abort(new Error(`it took longer than ${FUNCTION_MS / 1000} s`)),
+    FUNCTION_MS,
+  ).unref();
+  const forget = stopped && whenAborted(stopped, () => controller.abort(stopped.reason));
   return new Promise((resolve, reject) => {
-    timer = setTimeout(() => {
-      controller.abort(new Error(`it took longer than ${FUNCTION_MS / 1000} s`));
-      reject(controller.signal.reason);
-    }, FUNCTION_MS).unref();
-    Promise.resolve(find({ signal: controller.signal })).then(resolve, reject);
-  }).finally(() => clearTimeout(timer));
+    stopped?.throwIfAborted();
+    signal.addEventListener('abort', () => reject(signal.reason));
+    Promise.resolve(find({ signal })).then(resolve, reject);
+  }).finally(() => {
+    clearTimeout(timer);
+    forget?.();
+  });
 }

@@ -37,6 +37,7 @@ function run(
   { env = process.env, input = '', timeoutMs, outputBytes = OUTPUT_BYTES, signal }: ScriptOptions,
 ): Promise<ScriptResult> {
   return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
     const isWindows = process.platform === 'win32';
     // A group of its own, so that the shell's children can be killed with it.
     const [file, args] = typeof script === 'string' ? [script, []] : [script[0] as string, script.slice(1)];
@@ -60,7 +61,7 @@ function run(
         // It has just ended.
       }
     };
-    const abort = (): void => kill('it was killed, because the agent exits');
+    const abort = (): void => kill('it was killed, because the member stops');
     const timer = setTimeout(() => kill(`it took longer than ${timeoutMs / 1000} s and was killed`), timeoutMs);
     signal?.addEventListener('abort', abort, { once: true });
     child.once('exit', (code, killedBy) => {

@@ -1,11 +1,12 @@
 // The library's bundles contain this folder, so Node's modules are loaded at first use, not by an import.
 
-import { formatAddress } from '../../util/address.ts';
+import { formatAddress, formatIp } from '../../util/address.ts';
 import { parseList } from '../../util/parse.ts';
-import { DEFAULT_PORT, parseHostPort, resolveHost } from '../input/resolve.ts';
+import { parseHostPort, resolveHost } from '../input/resolve.ts';
 import { kubernetesMembers } from './kubernetes.ts';
 import { splitSource } from './prefixes.ts';
 import { runScript } from './run-script.ts';
+import { resolveSrv } from './srv.ts';
 
 /**
  * Where members may be found, asked anew each time: it answers their addresses. Rejects with an Error for
@@ -14,7 +15,8 @@ import { runScript } from './run-script.ts';
 export interface Source {
   /** As it was written. */
   readonly text: string;
-  find(): Promise<string[]>;
+  /** An address has no port when the source names none, and is then tried like such a seed. */
+  find(signal?: AbortSignal): Promise<string[]>;
 }
 
 const COMMAND_MS = 10_000;
@@ -28,34 +30,36 @@ const COMMAND_OUTPUT_BYTES = 1024 * 1024;
  */
 export function parseSource(text: string): Source | undefined {
   const source = splitSource(text);
-  return source && { text, find: () => (FINDERS[source.prefix] as Finder)(source.rest) };
+  return source && { text, find: (signal) => (FINDERS[source.prefix] as Finder)(source.rest, signal) };
 }
 
-type Finder = (rest: string) => Promise<string[]>;
+type Finder = (rest: string, signal: AbortSignal | undefined) => Promise<string[]>;
 
 const FINDERS: Readonly<Record<string, Finder>> = {
   'dns+': (place) => addressesOf([place]),
-  'dnssrv+': async (name) => {
-    const targets = await process.getBuiltinModule('node:dns/promises').resolveSrv(name);
+  'dnssrv+': async (name, signal) => {
+    const targets = await resolveSrv(name, signal);
     return addressesOf(targets.map((target) => `${target.name}:${target.port}`));
   },
-  'exec=': async (command) => {
+  'exec=': async (command, signal) => {
     const { problem, stdout, stderr } = await runScript(command, {
       timeoutMs: COMMAND_MS,
       outputBytes: COMMAND_OUTPUT_BYTES,
+      ...(signal && { signal }),
     });
     if (problem !== undefined) throw new Error(`${problem}${stderr === '' ? '' : `: ${stderr.trim()}`}`);
-    return addressesOf(parseList(stdout.replace(/\s/g, ',')));
+    return addressesOf(parseList(stdout.replace(/[\s"']/g, ',')));
   },
-  'k8s=': kubernetesMembers,
+  'k8s=': (text, signal) => kubernetesMembers(text, process.env, undefined, signal),
 };
 
-/** All addresses of hosts with or without a port. One that has just disappeared does not hide the others. */
+/** All addresses of hosts with or without a port. One that is unusable or has just disappeared does not hide the others. */
 async function addressesOf(places: readonly string[]): Promise<string[]> {
-  const hosts = places.map((place) => parseHostPort(place, DEFAULT_PORT, 'address of a member'));
-  const found = hosts.map(async ({ host, port }) =>
-    (await resolveHost(host, 'address of a member')).map((ip) => formatAddress({ ip, port })),
-  );
+  const found = places.map(async (place) => {
+    const { host, port } = parseHostPort(place, 0, 'address of a member');
+    const ips = await resolveHost(host, 'address of a member');
+    return ips.map((ip) => (port === 0 ? formatIp(ip) : formatAddress({ ip, port })));
+  });
   const addresses = (await Promise.allSettled(found)).flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
   return addresses.length > 0 ? addresses : (await Promise.all(found)).flat();
 }

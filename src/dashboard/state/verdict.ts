@@ -16,7 +16,8 @@ const MANY = 0.01;
 const NAMED_MAX = 3;
 
 /** What the headline is derived from. */
-export interface Health extends Pick<Summary, 'agreement' | 'lostZones' | 'downServices' | 'shardProblems'> {
+export interface Health
+  extends Pick<Summary, 'agreement' | 'isJoining' | 'lostZones' | 'downServices' | 'shardProblems'> {
   readonly counts: Counts;
   /** How long nothing was heard from the agent. */
   readonly silentMs: number;
@@ -82,6 +83,7 @@ export function headline(health: Health): readonly Phrase[] {
   if (holding[0]?.hasOthers && isKnown && counts.alive >= 2)
     return [...phrases, { text: differ ? ' Not all others agree.' : ' The others agree.' }];
   if (holding.length > 0) return differ ? [...phrases, { text: ' Not everybody agrees.', tone: 'warn' }] : phrases;
+  if (health.isJoining) return [{ text: 'This agent is still looking for its cluster.', tone: 'warn' }];
   if (isAlone) return [{ text: 'This member is alone.' }];
   if (!isKnown) return [{ text: 'Healthy.' }];
   if (differ) return [{ text: 'Healthy, but ' }, { text: 'not everybody agrees.', tone: 'warn' }];

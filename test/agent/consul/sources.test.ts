@@ -13,11 +13,11 @@ import { TestClock } from '../view/stubs.ts';
 const folder = suiteFolder();
 
 /** An agent's services, as after a start with these settings. */
-async function start(settings: Parameters<ServiceSources['start']>[0]) {
+async function start(settings: Parameters<ServiceSources['start']>[0], clock = new TestClock()) {
   const sim = new Simulation({ seed: 1 });
   sim.addNodes(1);
   const context = fakeContext(sim.cluster('n0'));
-  const services = new LocalServices(sim.cluster('n0'), context.log, new TestClock());
+  const services = new LocalServices(sim.cluster('n0'), context.log, clock);
   const sources = new ServiceSources({ ...context, services }, settings);
   await sources.start(settings);
   const statuses = (): object =>
@@ -55,6 +55,28 @@ describe('the services of an agent', () => {
     second.services.setMaintenance('web', false, '');
     expect(second.registry.all('web')).toMatchObject([{ status: 'warning' }]);
     second.services.close();
+  });
+
+  test('the deadline of a TTL check survives a restart', async () => {
+    const settings = { services: undefined, checks: undefined, dataDir: join(folder, 'ttl') };
+    const clocks = [0, 8000, 11_000].map((ms) =>
+      Object.assign(new TestClock(), {
+        wallMs() {
+          return 1e12 + ms + this.now();
+        },
+      }),
+    );
+    const first = await start(settings, clocks[0]);
+    const { values } = settingsOf(JSON.stringify({ check: { name: 'alive', ttl: '10s' } }));
+    first.services.registerCheck(values.checks[0], 'program');
+    first.services.report('alive', 'passing', '');
+    await first.files.close();
+    const second = await start(settings, clocks[1]);
+    await second.files.close();
+    expect([second.statuses(), second.services.checks[0].running.reportedAt]).toEqual([{ alive: 'passing' }, 1e12]);
+    const third = await start(settings, clocks[2]);
+    await third.files.close();
+    expect(third.statuses()).toEqual({ alive: 'critical' });
   });
 
   test('services of configuration files may have scripts, and follow the files', async () => {

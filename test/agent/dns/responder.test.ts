@@ -125,6 +125,27 @@ describe('DNS for services', () => {
     expect(ask(responder, 'db.service.hearsay', 'AAAA').found).toEqual([]);
   });
 
+  it("an address that is another name of the agent's domain is followed, and a loop ends", async () => {
+    const { registry, responder } = await start();
+    const hosts = { proxy: 'web-1.node.hearsay', front: 'proxy.service.hearsay', loop: 'loop.service.hearsay' };
+    for (const [name, host] of Object.entries(hosts))
+      await registry.announce({ name, id: name, port: 80, host }, 'passing');
+    expect(ask(responder, 'front.service.hearsay').found).toEqual([
+      'front.service.hearsay CNAME proxy.service.hearsay',
+      'proxy.service.hearsay CNAME web-1.node.hearsay',
+      'web-1.node.hearsay A 10.0.0.1',
+    ]);
+    expect(ask(responder, 'loop.service.hearsay').found).toEqual(['loop.service.hearsay CNAME loop.service.hearsay']);
+  });
+
+  it('an agent that does not know its cluster yet says of no name that it does not exist', async () => {
+    const { cluster } = await unchanged;
+    const names = new Names(cluster, { registry: undefined, spellingsOf: () => [] }, { now: () => 0 });
+    const responder = new Responder(names, { domains: ['hearsay'], ttl: 7, server: '127.0.0.1' });
+    for (const name of ['web.service.hearsay', 'web-9.node.hearsay', '9.0.0.10.in-addr.arpa'])
+      expect(ask(responder, name)).toMatchObject({ result: 'SERVFAIL', authority: [] });
+  });
+
   it('instances come in another order each time', async () => {
     const { responder } = await start(10);
     const firsts = Array.from({ length: 40 }, () =>

@@ -119,3 +119,17 @@ tests:
             exp_annotations:
               summary: More than 5 % of the calls of carts fail.
               description: hearsay_shard_call_errors_total has their codes.
+  # One of three programs crashes, and no agent remembers it.
+  - interval: 15s
+    input_series:
+      - { series: 'hearsay_members{job="web",instance="a",status="alive"}', values: '3x4 2x40' }
+      - { series: 'hearsay_members{job="web",instance="a",status="dead"}', values: '0x4 1 1 0x38' }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: HearsayMembersFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web }
+            exp_annotations:
+              summary: 'Members of web that have failed: 1.'
+              description: '`hearsay members` names them. Members that were taken away on purpose: `hearsay prune`.'
+      - { eval_time: 8m, alertname: HearsayMembersFailed }

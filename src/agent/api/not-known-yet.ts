@@ -1,0 +1,74 @@
+// An agent that has just started knows only itself. An empty answer would make a proxy drop all its backends.
+import type { Clock } from '../../util/clock.ts';
+import type { AgentContext } from '../context.ts';
+import { HttpError } from '../http/answers.ts';
+import type { Route } from '../http/port.ts';
+import { caughtUp } from '../services/caught-up.ts';
+
+/** A request waits this long, and then gets 503, ms. An agent that is alone knows that sooner. */
+const WAIT_MS = 5000;
+
+interface Subject {
+  readonly name: string;
+  /** The paths that answer from it. */
+  readonly paths: RegExp;
+  load(agent: AgentContext): Promise<unknown>;
+}
+
+/** The first that matches counts. */
+const SUBJECTS: readonly Subject[] = [
+  {
+    name: 'members',
+    paths: /^\/v1\/(agent\/members|catalog\/(nodes|datacenters)|coordinate\/|hearsay\/(map|member|shards|zones))/,
+    load: ({ catalog }) => catalog.joined,
+  },
+  {
+    name: 'services',
+    paths: /^\/v1\/(catalog|health|hearsay\/(services|check))/,
+    load: ({ catalog }) => catalog.open(),
+  },
+  {
+    name: 'keys',
+    paths: /^\/v1\/kv\//,
+    load: ({ catalog, kv }) => catalog.joined.then(() => kv.open()).then(caughtUp),
+  },
+];
+
+/** Makes each route that describes the cluster wait until the agent knows its subject. */
+export function waitingUntilKnown(agent: AgentContext, routes: readonly Route[], clock: Clock): Route[] {
+  const gates = new Map(SUBJECTS.map((subject) => [subject, gateOf(subject, agent, clock)]));
+  return routes.map((route) => {
+    const gate = gates.get(SUBJECTS.find(({ paths }) => paths.test(route.path)) as Subject);
+    if (!gate || route.isPage) return route;
+    return { ...route, handle: (request) => gate()?.then(() => route.handle(request)) ?? route.handle(request) };
+  });
+}
+
+/** The returned function gives what a request has to wait for; undefined once the subject is known. */
+function gateOf({ name, load }: Subject, agent: AgentContext, clock: Clock): () => Promise<void> | undefined {
+  const waiting = new Set<() => void>();
+  let state: 'idle' | 'loading' | 'known' = 'idle';
+  const open = (): void => {
+    state = 'known';
+    for (const resume of waiting) resume();
+    waiting.clear();
+  };
+  return () => {
+    if (state === 'known') return undefined;
+    // The route meets a failure again, and reports it.
+    if (state === 'idle') void load(agent).then(open, open);
+    state = 'loading';
+    return new Promise((resolve, reject) => {
+      const resume = (): void => {
+        cancel();
+        resolve();
+      };
+      const cancel = clock.after(WAIT_MS, () => {
+        waiting.delete(resume);
+        const message = `This agent has just started, and does not know the ${name} of its cluster yet. Try again.`;
+        reject(new HttpError(503, message, { 'retry-after': '1' }));
+      });
+      waiting.add(resume);
+    });
+  };
+}

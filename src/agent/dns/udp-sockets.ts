@@ -1,0 +1,93 @@
+import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
+import { once } from 'node:events';
+import { isIPv6 } from 'node:net';
+import { isLinkLocal } from '../../cluster/input/resolve.ts';
+import { interfaces } from '../../cluster/runtime/advertise.ts';
+
+/** How often a server on all addresses looks for new ones, ms. */
+const SCAN_MS = 1000;
+
+export interface UdpHandlers {
+  onPacket(packet: Buffer, from: RemoteInfo, socket: Socket): void;
+  onFault(error: unknown): void;
+}
+
+/**
+ * The UDP side of a DNS server. A client drops an answer from another address than it has asked, and a socket on all
+ * addresses cannot choose its source. So each address of the machine gets a socket of its own.
+ */
+export class UdpSockets {
+  readonly #host: string;
+  readonly #port: number;
+  readonly #handlers: UdpHandlers;
+  readonly #sockets = new Map<string, Socket>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(host: string, port: number, handlers: UdpHandlers) {
+    this.#host = host;
+    this.#port = port;
+    this.#handlers = handlers;
+  }
+
+  /** Rejects when the port is taken. */
+  async open(): Promise<void> {
+    const addresses = this.#addresses();
+    await Promise.all((addresses.length > 0 ? addresses : [this.#host]).map((address) => this.#bind(address)));
+    if (addresses.length > 0) this.#timer = setInterval(() => this.#scan(), SCAN_MS).unref();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    for (const address of this.#sockets.keys()) this.#unbind(address);
+  }
+
+  /** Empty unless the host is a wildcard, and the system lists its addresses. */
+  #addresses(): string[] {
+    if (this.#host !== '0.0.0.0' && this.#host !== '::') return [];
+    return interfaces().flatMap(([name, entries]) =>
+      entries
+        .filter(({ family }) => this.#host === '::' || family === 'IPv4')
+        .map(({ address }) => (isLinkLocal(address) ? `${address}%${name}` : address)),
+    );
+  }
+
+  #scan(): void {
+    const addresses = this.#addresses();
+    if (addresses.length === 0) return;
+    for (const address of this.#sockets.keys()) if (!addresses.includes(address)) this.#unbind(address);
+    for (const address of addresses) this.#bind(address).catch(this.#handlers.onFault);
+  }
+
+  async #bind(address: string): Promise<void> {
+    if (this.#sockets.has(address)) return;
+    const socket = createSocket({ type: isIPv6(address) ? 'udp6' : 'udp4', lookup: keepAddress });
+    this.#sockets.set(address, socket);
+    // It listens at once, because it has nothing to look up.
+    const isBound = once(socket, 'listening');
+    socket.bind(this.#port, address);
+    try {
+      await isBound;
+    } catch (error) {
+      // A new IPv6 address cannot be bound until it is known to be unique, so the next scan tries again.
+      if (address === this.#host || (error as NodeJS.ErrnoException).code !== 'EADDRNOTAVAIL') throw error;
+      this.#unbind(address);
+      return;
+    }
+    socket.on('error', this.#handlers.onFault);
+    socket.on('message', (packet, from) => this.#handlers.onPacket(packet, from, socket));
+  }
+
+  #unbind(address: string): void {
+    this.#sockets.get(address)?.close();
+    this.#sockets.delete(address);
+  }
+}
+
+/** dgram would look up each address, although it is an IP already. */
+function keepAddress(
+  address: string,
+  _: unknown,
+  callback: (error: null, address: string, family: number) => void,
+): void {
+  callback(null, address, isIPv6(address) ? 6 : 4);
+}

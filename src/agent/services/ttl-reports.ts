@@ -1,0 +1,38 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeAtomically } from '../../cluster/features/atomic-file.ts';
+import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
+import type { LocalServices } from './local-services.ts';
+
+const FILE = 'reports.json';
+const REPORTS_FORMAT = 1;
+
+/**
+ * Keeps the time of each TTL check's last report, so that a restart does not extend its deadline. Reports are
+ * frequent, so they have a small file of their own, which no request waits for. Returns the saved times by check.
+ */
+export async function keepReports(
+  folder: string,
+  services: LocalServices,
+  files: SavedFiles,
+): Promise<ReadonlyMap<string, unknown>> {
+  const file = files.add(join(folder, FILE), (path) => {
+    const checks = services.checks.filter(({ running }) => running.definition.way.type === 'ttl');
+    const reports = checks.map(({ running }) => [running.definition.id, running.reportedAt]);
+    return writeAtomically(path, [Buffer.from(JSON.stringify({ format: REPORTS_FORMAT, reports }))]);
+  });
+  const saved = await read(file);
+  services.followReports(() => file.changed());
+  return saved;
+}
+
+async function read(file: SavedFile): Promise<ReadonlyMap<string, unknown>> {
+  try {
+    const { format, reports } = JSON.parse(await readFile(file.path, 'utf8'));
+    if (format !== REPORTS_FORMAT) throw new Error(`it has format ${format}, and not ${REPORTS_FORMAT}`);
+    return new Map(reports);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') await file.setAside(error);
+    return new Map();
+  }
+}

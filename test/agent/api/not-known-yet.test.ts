@@ -1,0 +1,68 @@
+// What an agent answers between its start and its first comparison with another member.
+import { expect, test } from 'vitest';
+import { healthRoutes } from '../../../src/agent/api/health.ts';
+import { waitingUntilKnown } from '../../../src/agent/api/not-known-yet.ts';
+import { ALONE_MS, firstContact } from '../../../src/agent/seeds/first-contact.ts';
+import { Catalog } from '../../../src/agent/services/catalog.ts';
+import { headline } from '../../../src/dashboard/state/verdict.ts';
+import { Simulation } from '../../../src/sim/index.ts';
+import { fakeContext } from '../fake-context.ts';
+
+/** An agent on a node that has just started, with routes that answer what it knows. */
+function startAgent(sim, node) {
+  const cluster = sim.cluster(node.name);
+  const { clock } = node.link;
+  const agent = { ...fakeContext(cluster), catalog: new Catalog(cluster, firstContact(cluster, clock)) };
+  const known = {
+    '/v1/agent/members': () => cluster.members().length,
+    '/v1/health/service/:service': () => cluster.registry().instances('web').length,
+    '/v1/kv/*key': async () => (await agent.kv.open()).has('limit'),
+  };
+  const routes = [...Object.entries(known).map(([path, handle]) => ({ path, handle })), ...healthRoutes(agent)];
+  const gated = waitingUntilKnown(agent, routes, clock);
+  const ask = (route) => Promise.resolve(route.handle()).catch(({ status }) => status);
+  return {
+    agent,
+    answers: () => sim.untilAsync(Promise.all(gated.slice(0, 3).map(ask)), 10_000),
+    readiness: () => gated.at(-1).handle().status,
+  };
+}
+
+/** The first agent has just restarted, without seeds. `web` runs a service and has the KV store. */
+async function restart(seed, downMs) {
+  const sim = new Simulation({ seed });
+  sim.addNode('first');
+  sim.addNode('web', { seeds: ['first'] });
+  sim.joinAll();
+  await sim.cluster('web').registry().register({ name: 'web', port: 80 });
+  (await fakeContext(sim.cluster('web')).kv.open()).set('limit', '1');
+  sim.crash('first', { closeSockets: true });
+  await sim.runAsync(downMs);
+  return { sim, ...startAgent(sim, sim.restart('first')) };
+}
+
+test.each([100, 1000, 20_000])('an agent that was down for %i ms answers only when it knows', async (downMs) => {
+  for (const seed of [1, 2, 3]) {
+    const { answers, readiness } = await restart(seed, downMs);
+    expect([readiness(), await answers(), readiness()]).toEqual([503, [2, 1, true], 200]);
+  }
+});
+
+test('an agent whose only peer is blocked answers 503 for services and keys, and then recovers', async () => {
+  const { sim, answers, readiness } = await restart(1, 1000);
+  sim.block('web', 7000);
+  expect([await answers(), readiness()]).toEqual([[2, 503, 503], 503]);
+  await sim.runAsync(2000);
+  expect(await answers()).toEqual([2, 1, true]);
+});
+
+test('the first agent of a new cluster answers that there is nothing once nobody has come', async () => {
+  const sim = new Simulation({ seed: 1 });
+  const { answers, readiness } = startAgent(sim, sim.addNode('first'));
+  expect([await answers(), readiness(), sim.nowMs]).toEqual([[1, 0, false], 200, ALONE_MS]);
+});
+
+test('the dashboard does not call an agent alone that is still joining', () => {
+  const health = { counts: { alive: 1, suspected: 0, failed: 0 }, silentMs: 0, isAlone: true, isJoining: true };
+  expect(headline(health)).toEqual([{ text: 'This agent is still looking for its cluster.', tone: 'warn' }]);
+});
