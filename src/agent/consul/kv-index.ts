@@ -1,6 +1,7 @@
 import type { ClusterMap } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { entriesBelow, readEntry } from '../services/kv-store.ts';
+import { SortedKeys } from './sorted-keys.ts';
 
 /** Deletions and late writes that are remembered by key. Older ones raise the index of all prefixes. */
 const MARKS_MAX = 1024;
@@ -10,6 +11,7 @@ const MARKS_MAX = 1024;
  * deletion, and a write of another agent that arrives after a later one, so these leave a mark.
  */
 export class KvIndex {
+  keys = new SortedKeys();
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #marks = new Map<string, number>();
   /** What happened before this is not known by key. */
@@ -23,7 +25,9 @@ export class KvIndex {
 
   /** From now on changed() hears of every change. */
   begin(map: ClusterMap): void {
-    const times = entriesBelow(map, '').map(({ modifiedAt }) => modifiedAt);
+    const entries = entriesBelow(map, '');
+    const times = entries.map(({ modifiedAt }) => modifiedAt);
+    this.keys = new SortedKeys(entries.map(({ key }) => key));
     this.#floor = this.#latest = times.reduce((a, b) => Math.max(a, b), this.#clock.wallMs());
   }
 
@@ -33,7 +37,9 @@ export class KvIndex {
   }
 
   changed(map: ClusterMap, key: string): void {
-    const modifiedAt = readEntry(map, key)?.modifiedAt ?? 0;
+    const entry = readEntry(map, key);
+    const modifiedAt = entry?.modifiedAt ?? 0;
+    this.keys.set(key, entry !== undefined);
     this.#marks.delete(key);
     if (modifiedAt > this.#latest) {
       this.#latest = modifiedAt;

@@ -5,7 +5,7 @@ import { type BlockingQuery, isEmptyList } from '../api/blocking.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
 import { isOn, parameter } from '../http/query.ts';
-import { entriesBelow, type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
+import { type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
 import { warningHeaders } from '../system/saved-files.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
 import { KvIndex } from './kv-index.ts';
@@ -133,7 +133,7 @@ function single(map: ClusterMap, key: string): BlockingQuery<Listing> {
 
 function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearchParams): BlockingQuery<Listing> {
   const read = (): Listing => {
-    const entries = entriesBelow(map, prefix);
+    const entries = index.keys.below(prefix).flatMap((key) => readEntry(map, key) ?? []);
     if (isOn(query, 'keys'))
       return { entries, keys: [...new Set(keysOf(entries, prefix, query.get('separator') ?? ''))] };
     const bytes = entries.reduce((sum, { value }) => sum + value.length, 0);

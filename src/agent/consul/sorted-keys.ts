@@ -1,0 +1,33 @@
+/** A set of keys in order, so that a prefix costs only its own keys. */
+export class SortedKeys {
+  readonly #keys: string[];
+
+  /** `sorted` must be in order. */
+  constructor(sorted: string[] = []) {
+    this.#keys = sorted;
+  }
+
+  set(key: string, isPresent: boolean): void {
+    const at = this.#firstFrom(key);
+    if (isPresent === (this.#keys[at] === key)) return;
+    if (isPresent) this.#keys.splice(at, 0, key);
+    else this.#keys.splice(at, 1);
+  }
+
+  below(prefix: string): string[] {
+    const from = this.#firstFrom(prefix);
+    let end = from;
+    while (this.#keys[end]?.startsWith(prefix)) end++;
+    return this.#keys.slice(from, end);
+  }
+
+  #firstFrom(key: string): number {
+    let [low, high] = [0, this.#keys.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#keys[middle] as string) < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
