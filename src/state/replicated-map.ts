@@ -134,7 +134,7 @@ export class ReplicatedMap {
 
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
   getJson(key: string): unknown {
-    return parsed(this.get(key));
+    return parsed(this.get(key), this.name, key);
   }
 
   has(key: string): boolean {
@@ -213,7 +213,7 @@ export class ReplicatedMap {
    */
   readonly own = {
     get: (key: string): Uint8Array | undefined => this.#get(SPACE.own, this.#nodeBytes, key),
-    getJson: (key: string): unknown => parsed(this.own.get(key)),
+    getJson: (key: string): unknown => parsed(this.own.get(key), this.name, key),
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
@@ -228,7 +228,7 @@ export class ReplicatedMap {
     return {
       owner,
       get: (key) => this.#get(SPACE.own, group, key),
-      getJson: (key) => parsed(this.#get(SPACE.own, group, key)),
+      getJson: (key) => parsed(this.#get(SPACE.own, group, key), this.name, key),
       *entries() {
         for (const slot of [...store.group(SPACE.own, group)]) {
           const value = store.table.has(slot) ? store.valueAt(slot) : undefined;
@@ -469,8 +469,12 @@ function keyBytesOf(field: string, key: string, bytesMax: number): Uint8Array {
   throw new HearsayError('ERR_ARGUMENT_INVALID', problem);
 }
 
-function parsed(value: Uint8Array | undefined): unknown {
-  return value && jsonIn(value);
+function parsed(value: Uint8Array | undefined, map: string, key: string): unknown {
+  try {
+    return value && jsonIn(value);
+  } catch (cause) {
+    throw new SyntaxError(`map ${JSON.stringify(map)}: the value of ${JSON.stringify(key)} is not JSON`, { cause });
+  }
 }
 
 function jsonOf(value: unknown): string {

@@ -81,6 +81,7 @@ test('a member knows the feature flags once it has opened them, and sees changes
   expect([second.isOn('beta'), second.isOn('other')]).toEqual([true, false]);
   clusters[1].map('flags').set('typed', 'on');
   expect(second.isOn('typed')).toBe(false);
+  expect(() => clusters[1].map('flags').getJson('typed')).toThrow('map "flags": the value of "typed" is not JSON');
   second.set('beta', false);
   sim.until(() => !first.isOn('beta'), 2000);
 });
