@@ -76,11 +76,11 @@ export const BUGS = [
     trial: 'soak',
   },
   {
-    name: 'endless-tombstones',
-    what: 'tombstones wait for ever for sums that match',
-    file: 'src/state/replication/tombstone-collector.ts',
-    from: 'tombstones.collectUntil(wallMs - graceMs);',
-    to: 'tombstones.collectUntil(0);',
+    name: 'deleted-tag',
+    what: 'the end of one tag of an element is reported as its removal',
+    file: 'src/state/changes.ts',
+    from: 'this.#store.versions(SPACE.set, name, element).size === 0;',
+    to: 'true;',
     trial: 'soak',
   },
   {
