@@ -10,6 +10,9 @@ import type { States } from './states.ts';
 import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
+/** A handoff waits this long for an alarm's handler, ms. Nobody waits for its result, and it runs again at the next owner. */
+const ALARM_GRACE_MS = 1000;
+
 /** What the shards of one host share. */
 export interface ActorHost extends MethodHost {
   readonly clock: ShardClock;
@@ -31,6 +34,8 @@ interface Mailbox {
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
   /** Of the latest call that has succeeded. */
   answer: string | undefined;
+  /** Set while an alarm's handler has the turn. Ends its run without a change. */
+  interrupt?: (() => void) | undefined;
 }
 
 /** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
@@ -66,7 +71,12 @@ export class ActorShard {
 
   /** Sends the waiting calls back, so that a handoff waits for one method of each key and not for its backlog. */
   release(): void {
-    for (const mailbox of this.#mailboxes.values()) refuseWaiting(mailbox, MOVED);
+    for (const mailbox of this.#mailboxes.values()) {
+      refuseWaiting(mailbox, MOVED);
+      const { interrupt } = mailbox;
+      if (interrupt && !this.#isClosed)
+        this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.interrupt === interrupt && interrupt());
+    }
   }
 
   close(): void {
@@ -124,7 +134,7 @@ export class ActorShard {
       if (this.#isClosed) throw MOVED;
       run.session = session;
       const running = (isAlarm ? invokeAlarm : invoke)({ host, key, request, run }, stored);
-      outcome = running instanceof Promise ? await running : running;
+      outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
       // The handler was aborted, which is no failure of its own.
       if (outcome.failure && this.#isClosed) throw MOVED;
       // A host that knows no alarms leaves the alarm behind when it deletes an actor.
@@ -165,7 +175,19 @@ function answerOf(error: unknown): Answer {
   throw error;
 }
 
+/** Rejects with MOVED when the mailbox is interrupted first. */
+function interruptible(mailbox: Mailbox, run: Run, handler: Promise<Effect>): Promise<Effect> {
+  return new Promise((resolve, reject) => {
+    mailbox.interrupt = () => {
+      reject(MOVED);
+      run.abort(new Error('the shard of the actor is moving'));
+    };
+    handler.then(resolve, reject);
+  });
+}
+
 function passTurn(mailbox: Mailbox): void {
+  mailbox.interrupt = undefined;
   const next = mailbox.waiting.shift();
   mailbox.run = next?.run;
   next?.wake();
