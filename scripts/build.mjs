@@ -99,7 +99,8 @@ const sharedClasses = {
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
  * The simulator, the commands and CommonJS have their own copies of the engine. `isCompact` removes their whitespace to keep
- * the package small. The library keeps its lines, because a crash prints the source line.
+ * the package small. The library keeps its lines, because a crash prints the source line. `isMangled` also shortens
+ * local and private names: the simulator repeats a failure from its seed, so the ES module can give the stack trace.
  */
 const bundles = [
   {
@@ -136,9 +137,15 @@ const bundles = [
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports, isCompact: true },
-  { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses], isCompact: true },
+  {
+    ...cjs,
+    entryPoints: { 'cjs/sim': 'src/sim/index.ts' },
+    plugins: [sharedClasses],
+    isCompact: true,
+    isMangled: true,
+  },
   { ...esm, entryPoints: { 'esm/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
-  { ...cjs, entryPoints: { 'cjs/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
+  { ...cjs, entryPoints: { 'cjs/actors': 'src/actors/index.ts' }, plugins: [sharedClasses], isCompact: true },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
   { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/socket-io/index.ts' } },
   // Piscina loads this package when a thread should have a lower priority. Our threads have the normal one.
@@ -153,11 +160,11 @@ const bundles = [
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
-  bundles.map(({ plugins = [], rewrite, isCompact, ...bundle }) =>
+  bundles.map(({ plugins = [], rewrite, isCompact, isMangled, ...bundle }) =>
     build({
       ...common,
       ...bundle,
-      plugins: [...plugins, keptConstants(rewrite, isCompact)],
+      plugins: [...plugins, keptConstants(rewrite, isCompact, isMangled)],
       metafile: true,
       logLevel: 'warning',
     }),

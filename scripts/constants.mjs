@@ -54,9 +54,9 @@ function withConst(bundle) {
     .join('');
 }
 
-/** Names stay, and lines stay short, so that stack traces can be read. */
-function compact(bundle) {
-  return transformSync(bundle, { minifyWhitespace: true, minifySyntax: true, lineLimit: 120 }).code;
+/** Lines stay short, so that stack traces can be read. `minifyIdentifiers` spares top-level names and public members. */
+function compact(bundle, minifyIdentifiers = false) {
+  return transformSync(bundle, { minifyWhitespace: true, minifySyntax: true, minifyIdentifiers, lineLimit: 120 }).code;
 }
 
 /** Indentation is a tenth of a bundle. Without it each statement still has its own line, which a crash prints. */
@@ -67,7 +67,7 @@ function withoutIndentation(bundle) {
 }
 
 /** A plugin for esbuild. It also writes the files. `rewrite` gets the text of each source. */
-export const keptConstants = (rewrite = (text) => text, isCompact = false) => ({
+export const keptConstants = (rewrite = (text) => text, isCompact = false, isMangled = false) => ({
   name: 'kept constants',
   setup(plugin) {
     plugin.initialOptions.write = false;
@@ -80,7 +80,7 @@ export const keptConstants = (rewrite = (text) => text, isCompact = false) => ({
       for (const { path, text } of outputFiles) {
         mkdirSync(dirname(path), { recursive: true });
         const code = withConst(text);
-        writeFileSync(path, isCompact ? compact(code) : withoutIndentation(code), {
+        writeFileSync(path, isCompact ? compact(code, isMangled) : withoutIndentation(code), {
           mode: text.startsWith('#!') ? 0o777 : 0o666,
         });
       }
