@@ -134,7 +134,7 @@ describe('a script', () => {
     const ended = once(reader, 'end');
     await handlers.close(0);
     await ended;
-    expect(await ran()).toMatchObject({ problem: 'it was killed, because the agent exits' });
+    expect(await ran()).toMatchObject({ problem: 'it was killed, because the member stops' });
     handlers.broadcast(bytesOf('x'));
     expect(handlers.metrics()[0]?.samples.map(({ value }) => value)).toEqual([0, 1]);
   });

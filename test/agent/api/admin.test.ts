@@ -72,7 +72,9 @@ test('the maps of a member are listed with their entries, and compared with thos
   const get = async <T>(path: string): Promise<T> => JSON.parse((await ask(server, path)).text) as T;
 
   await expect.poll(() => settings.digest === copy.digest).toBe(true);
-  expect(await get<MapSummary[]>('/v1/hearsay/maps')).toEqual([
+  // The view opens the registry's map at its first tick.
+  const listed = await get<MapSummary[]>('/v1/hearsay/maps');
+  expect(listed.filter(({ name }) => name !== 'hearsay.services')).toEqual([
     expect.objectContaining({ name: 'settings', keys: 151, compared: 1, same: 1 }),
   ]);
   const first = await get<{ entries: { key: string }[] }>('/v1/hearsay/maps/settings');
