@@ -6,13 +6,13 @@ import { collectWarnings } from './warnings.ts';
 
 collectWarnings();
 
-/** Records of links that h0 sends in ten idle seconds. */
+/** Probes and confirmations of all hosts in ten idle seconds. Which host confirms depends on who answered last. */
 async function recordsOfTenSeconds({ sim }: World): Promise<number> {
   // By then the links of requests have closed.
   await sim.runAsync(70_000);
   let records = 0;
-  const stop = sim.rule(({ kind, from, lengthBytes }) => {
-    if (kind === 'stream' && from === 'h0' && lengthBytes === 17) records++;
+  const stop = sim.rule(({ kind, lengthBytes }) => {
+    if (kind === 'stream' && lengthBytes === 17) records++;
     return undefined;
   });
   await sim.runAsync(10_000);
@@ -65,6 +65,6 @@ test('five sets of shards need no more probes than one', async () => {
   const one = await recordsOfTenSeconds(world);
   for (const name of ['h0', 'h1', 'h2'])
     for (const set of 'abcd') world.sim.cluster(name).shards(set, { quorum: 2, gain() {} });
-  expect(one).toBeGreaterThanOrEqual(25);
+  expect(one).toBeGreaterThanOrEqual(3 * 2 * 25);
   expect(await recordsOfTenSeconds(world)).toBeLessThanOrEqual(one + 5);
 });
