@@ -10,8 +10,11 @@ import type { States } from './states.ts';
 import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
-/** A handoff waits this long for an alarm's handler, ms. Nobody waits for its result, and it runs again at the next owner. */
-const ALARM_GRACE_MS = 1000;
+/**
+ * A handoff waits this long for an alarm's handler, ms. Nobody waits for its result, and it runs again at the next owner.
+ * A host whose probe of the store has hung for 4 s must still have its shards back within 5 s.
+ */
+const ALARM_GRACE_MS = 500;
 
 /** What the shards of one host share. */
 export interface ActorHost extends MethodHost {
@@ -73,9 +76,10 @@ export class ActorShard {
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
-      const { interrupt } = mailbox;
-      if (interrupt && !this.#isClosed)
-        this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.interrupt === interrupt && interrupt());
+      // An alarm that still reads its state has no `interrupt` yet.
+      const { run } = mailbox;
+      if (run && this.#alarms && !this.#isClosed)
+        this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.run === run && mailbox.interrupt?.());
     }
   }
 

@@ -279,7 +279,7 @@ test('a host that is cut off from its quorum runs no alarm', async () => {
   expect(runs).toBe(40);
 });
 
-test('a handler that hangs delays the handoff of its shard by a second, and runs again at the next owner', async () => {
+test('a handler that hangs delays the handoff of its shard by half a second, and runs again at the next owner', async () => {
   const signals = [];
   function alarm(state, { attempt }) {
     state.lateMs.push(attempt);
@@ -290,7 +290,7 @@ test('a handler that hangs delays the handoff of its shard by a second, and runs
   await sim.untilAsync(() => signals.length === 1, 1000);
   const beganMs = sim.nowMs;
   await sim.cluster(await ownerOf('k')).leave();
-  expect([sim.nowMs - beganMs < 2000, signals[0].aborted]).toEqual([true, true]);
+  expect([sim.nowMs - beganMs < 1000, signals[0].aborted]).toEqual([true, true]);
   await sim.runAsync(3000);
   expect(await caller.get('k').read()).toEqual({ lateMs: [1], isSet: false });
 });
