@@ -171,7 +171,7 @@ fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="
 changes: build ## Packets and time for each kind of change, simulated (10 minutes; ARGS="--members 300")
 	@$(NODE_TS) --max-old-space-size=16384 --max-semi-space-size=128 bench/fast/changes.ts $(ARGS)
 
-maps: build ## Maps in use, simulated: size after a week, time of a write, steady writers (5 minutes; ARGS="--days 1")
+maps: build ## Maps in use, simulated: size after a week, time of a write, steady writers (8 minutes; ARGS="--days 1")
 	@$(NODE_TS) --expose-gc bench/state/over-time.ts $(ARGS)
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
