@@ -5,13 +5,13 @@
 //   node --import ./scripts/typescript.mjs bench/socket-io.ts [--write]
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../scripts/chaos/project.ts';
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { freePort } from '../scripts/programs.mjs';
 import { Project, type Remote, run, type Untyped } from '../test/interop/adapters/project.ts';
 import { stopChild } from '../test/interop/children.ts';
+import { cpuUsOf } from './cpu-time.ts';
 import { median } from './statistics.ts';
 
 /** The contenders take turns, and each figure is the median of its rounds. */
@@ -19,8 +19,6 @@ const ROUNDS = 3;
 const PAYLOAD_BYTES = 100;
 /** A load that has not arrived after this time counts as lost, ms. */
 const LIMIT_MS = 60_000;
-/** The unit of CPU times in /proc, us. */
-const TICK_US = 10_000;
 
 interface Load {
   readonly events: number;
@@ -163,14 +161,6 @@ async function measure({ sender, clients, pids }: Contender, load: Load): Promis
   );
   const result: Omit<Result, 'cpuUs'> = await clients.call((state) => state.result);
   return { ...result, cpuUs: (cpuUsOf(pids) - beforeUs) / load.events };
-}
-
-/** User and system time of all threads of these processes. */
-function cpuUsOf(pids: readonly number[]): number {
-  const ticks = pids.flatMap(
-    (pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ').slice(11, 13) ?? [],
-  );
-  return TICK_US * ticks.reduce((sum, count) => sum + Number(count), 0);
 }
 
 async function report(contenders: readonly Contender[]): Promise<string[]> {

@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
+import { cpuUsOf } from '../cpu-time.ts';
 import { median } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
@@ -17,8 +18,6 @@ const BUSES = ['hearsay', 'Redis', 'NATS'];
 const ROUND_MS = 800;
 /** A round that has not ended after this time has lost a message, ms. */
 const LIMIT_MS = 60_000;
-/** The unit of CPU times in /proc, us. */
-const TICK_US = 10_000;
 
 interface Result {
   readonly perSecond: number;
@@ -74,8 +73,7 @@ async function run(publisher: ChildProcess, load: Load): Promise<Reading> {
 }
 
 function cpuUs(): number {
-  const fields = [...children].map(({ pid }) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' '));
-  return TICK_US * fields.reduce((sum, of) => sum + Number(of[13]) + Number(of[14]), 0);
+  return cpuUsOf([...children].map(({ pid }) => pid as number));
 }
 
 /** ActiveOpens of this network namespace. */
