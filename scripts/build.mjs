@@ -100,7 +100,7 @@ const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
  * The simulator, the commands and CommonJS have their own copies of the engine. `isCompact` removes their whitespace to keep
  * the package small. The library keeps its lines, because a crash prints the source line. `isMangled` also shortens
- * local and private names: the simulator repeats a failure from its seed, so the ES module can give the stack trace.
+ * local and private names. A stack trace still names classes, functions and public methods.
  */
 const bundles = [
   {
@@ -130,6 +130,7 @@ const bundles = [
     ...cjs,
     entryPoints: { 'cjs/index': 'src/index.ts' },
     isCompact: true,
+    isMangled: true,
     plugins: [lazyBuiltins],
     rewrite: withStaticImports,
   },

@@ -5,6 +5,7 @@ import { CALL_BYTES, PacedBridge } from '../../src/cluster/bridge/paced-bridge.t
 import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
 import { type CommandDriver, CommandRunner } from '../../src/cluster/runtime/command-runner.ts';
 import { HearsayError } from '../../src/util/errors.ts';
+import { BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX } from '../../src/wire/batch.ts';
 import { startNodes } from '../helpers/clusters.ts';
 
 /** A paced link to an engine that answers only when the test says so. */
@@ -34,6 +35,15 @@ describe('the messages of a program', () => {
     expect([named('send').length, named('ping').length]).toEqual([32, 1]);
     for (let i = 0; i < 3; i++) await turn();
     expect(named('send').map(({ args }) => (args[1] as Uint8Array)[0])).toEqual(times(100, (i) => i));
+  });
+
+  it('reach the engine two full batches at a time, so that it answers probes in between', async () => {
+    const { link, named, turn } = paced();
+    const emptyMessages = new Uint8Array(BATCH_MESSAGES_MAX * BATCH_ENTRY_BYTES);
+    for (let i = 0; i < 10; i++) void link.call('broadcast', emptyMessages, { wantsReport: true, isBatch: true });
+    expect(named('broadcast')).toHaveLength(2);
+    await turn();
+    expect(named('broadcast')).toHaveLength(4);
   });
 
   it('wait for a pass of the event loop of the engine, whose message port would otherwise never run empty', async () => {

@@ -1,5 +1,7 @@
 // What strangers can do to core members and leaves with the messages of the layer `leaves`.
+
 import { describe, expect, it } from 'vitest';
+import { idOf } from '../../src/layers/broadcast/id.ts';
 import { ATTACHED_LEAVES_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
 import { Channel, FRAMES_MAX } from '../../src/layers/leaves/channel.ts';
 import {
@@ -176,5 +178,14 @@ describe('letters', () => {
     expect(log.last - log.first + 1).toBe(4);
     log.forget(60_000);
     expect(log.first).toBe(log.last + 1);
+  });
+
+  it('of broadcasts are found by their ids while they are kept', () => {
+    const log = new UpdateLog();
+    const add = (count: number): void => log.add({ atMs: 0, bootId: 1, count, origin: 'a', data: new Uint8Array(1) });
+    for (let count = 0; count < 10; count++) add(count);
+    expect(log.numberOf(idOf(1, 3))).toBe(4);
+    for (let count = 10; count < UPDATES_MAX + 20; count++) add(count);
+    expect([3, 19, 20].map((count) => log.numberOf(idOf(1, count)))).toEqual([undefined, undefined, 21]);
   });
 });

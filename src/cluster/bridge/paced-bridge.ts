@@ -11,6 +11,8 @@ import type { BroadcastMode } from './delivery.ts';
 
 /** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */
 const CALLS_PER_TURN = 32;
+/** The messages of a batch that cost the engine about as much as one call. */
+const MESSAGES_PER_CALL = 64;
 /** Open streams of send() to one member: half of what it accepts from one host. */
 const STREAMS_PER_MEMBER = 16;
 /** A member that has accepted no stream for this long when one fails is unreachable, ms. */
@@ -24,6 +26,7 @@ type Outgoing = 'send' | 'broadcast';
 interface Call {
   readonly name: Outgoing;
   readonly args: RuntimeCommands[Outgoing]['args'];
+  readonly messages: number;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -113,7 +116,8 @@ export class PacedBridge implements Bridge {
     // The engine refuses it, and names the limit.
     if (data.length > STREAM_LIMITS.userBytes) return this.#bridge.call(name, ...args);
     const isBatch = name === 'broadcast' && (args[1] as BroadcastMode).isBatch;
-    const bytes = CALL_BYTES * (isBatch ? countEntries(data) : 1) + data.length;
+    const messages = isBatch ? countEntries(data) : 1;
+    const bytes = CALL_BYTES * messages + data.length;
     if (this.#bytes + bytes > this.#bytesMax) {
       const text = `${name}: ${this.#bytes} bytes of messages wait to be sent; await earlier calls before making more`;
       throw new HearsayError('ERR_SEND_QUEUE_FULL', text);
@@ -123,7 +127,7 @@ export class PacedBridge implements Bridge {
     this.#bytes += bytes;
     try {
       return await new Promise((resolve, reject) => {
-        lane.waiting.push({ name, args, resolve, reject });
+        lane.waiting.push({ name, args, messages, resolve, reject });
         this.#proceed(lane);
       });
     } finally {
@@ -136,12 +140,13 @@ export class PacedBridge implements Bridge {
     if (changed?.waiting.size) this.#ready.add(changed);
     else if (changed?.open === 0) this.#lanes.delete(changed.key);
     for (const lane of this.#ready) {
-      if (this.#callsLeft === 0) break;
+      if (this.#callsLeft <= 0) break;
       this.#ready.delete(lane);
       if (lane.waiting.size === 0 || lane.open >= lane.openMax) continue;
+      this.#callsLeft -= Math.ceil((lane.waiting.first as Call).messages / MESSAGES_PER_CALL);
       this.#start(lane);
       this.#ready.add(lane);
-      if (--this.#callsLeft === 0) this.#awaitTurn();
+      if (this.#callsLeft <= 0) this.#awaitTurn();
     }
     this.#onProgress?.();
   }

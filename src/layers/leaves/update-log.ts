@@ -24,8 +24,9 @@ export interface LoggedUpdate {
 /** The last broadcasts, numbered from 1 up. */
 export class UpdateLog {
   readonly #updates = new Fifo<LoggedUpdate>();
-  /** By their ids. */
+  /** By their ids, up to the number `#indexed`. It is filled on demand, because most members have no leaves. */
   readonly #numbers = new Map<string, number>();
+  #indexed = 0;
   #bytes = 0;
   /** Number of the last one. */
   last = 0;
@@ -46,7 +47,7 @@ export class UpdateLog {
   add(update: LoggedUpdate): void {
     this.#updates.push(update);
     this.#bytes += update.data.length;
-    this.#numbers.set(idOf(update.bootId, update.count), ++this.last);
+    this.last++;
     this.forget(update.atMs);
   }
 
@@ -56,7 +57,7 @@ export class UpdateLog {
       const isFull = this.#updates.size > countMax || this.#bytes > UPDATE_BYTES_MAX;
       if (!isFull && nowMs - oldest.atMs < UPDATE_MS) break;
       this.#bytes -= oldest.data.length;
-      this.#numbers.delete(idOf(oldest.bootId, oldest.count));
+      if (this.first <= this.#indexed) this.#numbers.delete(idOf(oldest.bootId, oldest.count));
       this.#updates.shift();
     }
   }
@@ -73,6 +74,11 @@ export class UpdateLog {
   }
 
   numberOf(id: string): number | undefined {
+    for (let number = Math.max(this.first, this.#indexed + 1); number <= this.last; number++) {
+      const { bootId, count } = this.at(number) as LoggedUpdate;
+      this.#numbers.set(idOf(bootId, count), number);
+    }
+    this.#indexed = this.last;
     return this.#numbers.get(id);
   }
 }

@@ -115,19 +115,24 @@ export class Rumors {
   }
 
   /**
-   * Remembers a broadcast that arrived on another way. Returns false when it was already known. `id` has one
-   * character for each byte.
+   * Remembers the messages of one broadcast or batch that arrived on another way. Returns for each whether it is new.
+   * An id has one character for each byte.
    */
-  accept(id: string, origin: string): boolean {
+  accept(ids: readonly string[], origin: string): boolean[] {
     const { stats } = this.#context;
-    stats.rumorsReceived++;
     const name = bytesOf(origin);
-    const bytes = new Uint8Array(id.length);
-    for (let i = 0; i < id.length; i++) bytes[i] = id.charCodeAt(i);
-    const isNew = this.#seen.add(keyOf(bytes, name.length <= RUMOR_ORIGIN_BYTES_MAX ? name : EMPTY));
-    if (isNew) this.#remember(bytes, origin);
-    else stats.rumorsDuplicate++;
-    return isNew;
+    const originKey = name.length <= RUMOR_ORIGIN_BYTES_MAX ? latin1(name) : '';
+    const areNew = ids.map((id) => this.#seen.add(id + originKey));
+    stats.rumorsReceived += ids.length;
+    for (const isNew of areNew) if (!isNew) stats.rumorsDuplicate++;
+    // A batch spreads as one update, so one id stands for all.
+    const first = ids[areNew.indexOf(true)];
+    if (first !== undefined)
+      this.#remember(
+        Uint8Array.from(first, (character) => character.charCodeAt(0)),
+        origin,
+      );
+    return areNew;
   }
 
   #remember(id: Uint8Array, from: string): void {

@@ -22,24 +22,28 @@ export class BroadcastDelivery {
 
   /** Returns false when the message had already arrived. */
   deliver(id: string, from: string, payload: Uint8Array): boolean {
-    if (!this.#accept(id, from, payload)) return false;
-    this.#emit(from, payload, false);
-    return true;
+    const isNew = this.#accept([id], from, [payload]).length > 0;
+    if (isNew) this.#emit(from, payload, false);
+    return isNew;
   }
 
   /** Returns false when a message of the batch had already arrived. The others are then passed on one by one. */
   deliverBatch(id: string, from: string, batch: Uint8Array): boolean {
     const all = entriesOf(batch);
-    const fresh = all.filter((payload, index) => this.#accept(entryIdOf(id, index), from, payload));
+    const ids = all.map((_, index) => entryIdOf(id, index));
+    const fresh = this.#accept(ids, from, all);
     if (fresh.length === all.length) this.#emit(from, batch, true);
     else for (const payload of fresh) this.#emit(from, payload, false);
     return fresh.length === all.length;
   }
 
-  #accept(id: string, from: string, payload: Uint8Array): boolean {
-    const isNew = this.#rumors.accept(id, from);
-    if (isNew) this.#arrived(id, from, payload);
-    return isNew;
+  /** Returns the payloads that are new. */
+  #accept(ids: readonly string[], from: string, payloads: readonly Uint8Array[]): Uint8Array[] {
+    const areNew = this.#rumors.accept(ids, from);
+    return payloads.filter((payload, index) => {
+      if (areNew[index]) this.#arrived(ids[index] as string, from, payload);
+      return areNew[index];
+    });
   }
 
   #emit(from: string, payload: Uint8Array, isBatch: boolean): void {
