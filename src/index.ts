@@ -108,6 +108,7 @@ export type {
   MapConflict,
   MapRecord,
   MapStats,
+  MapUsage,
   Namespace,
   SetOptions,
   SnapshotOptions,

@@ -38,6 +38,22 @@ groups:
           summary: '{{ $labels.service_name }} has no passing instance in {{ $labels.job }}.'
           description: '`hearsay services NAME` says why. If its members were taken away on purpose: `hearsay prune`.'
 
+      - alert: HearsayMapNearLimit
+        expr: max by (job, map, limit) (hearsay_map_limit_ratio) > 0.9
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The map {{ $labels.map }} uses {{ $value | humanizePercentage }} of its limit {{ $labels.limit }}.
+          description: At the limit, new keys fail with ERR_MAP_LIMIT. Delete values, or raise the limit on all members.
+
+      - alert: HearsayFilesUnsaved
+        expr: hearsay_unsaved_files > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot save its state, and a restart would lose it.'
+          description: Its /healthz names the files and the errors.
+
       # The first metric of each rule comes from agents. The others come from hosts, which must share one job.
       - alert: HearsayShardsUnavailable
         expr: |

@@ -560,7 +560,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.#calls.stats, shards: this.#shards.stats, fetchLatency: this.#registry?.fetchLatency };
-    return withOwnStats(ofRuntime, own);
+    return withOwnStats(ofRuntime, { ...own, maps: this.#maps?.usage });
   }
 
   async #call<K extends RuntimeCommandName>(

@@ -1,6 +1,7 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import type { ZoneInfo } from '../cluster/features/zones.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
+import { mapMetrics } from './maps.ts';
 import { counter, gauge, histogram, latencies } from './metric.ts';
 import { shardMetrics } from './shards.ts';
 import type { Metric } from './text.ts';
@@ -22,6 +23,7 @@ export function clusterMetrics({
   transport,
   events,
   fetchLatency = {},
+  maps = [],
   ...ofProgram
 }: ClusterStats): Metric[] {
   const zoneBytes = Object.entries(engine.zoneBytes);
@@ -141,6 +143,7 @@ export function clusterMetrics({
       'host',
       Object.entries(fetchLatency),
     ),
+    ...mapMetrics(maps),
     ...shardMetrics(ofProgram),
   ];
 }

@@ -8,9 +8,9 @@ import type { Synced } from './replication/catch-up.ts';
 import type { ExchangeReport } from './replication/exchanges.ts';
 import type { Replica } from './replication/replica.ts';
 import type { ReplicaStats } from './replication/replica-stats.ts';
-import { checkLength } from './store/limits.ts';
+import { checkLength, type MapLimits } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
-import { nodeOf, parseKey, recordKey, SPACE, type Space } from './store/record.ts';
+import { groupKey, nodeOf, parseKey, recordKey, SPACE, type Space } from './store/record.ts';
 import { type RestoredSnapshot, restoreSnapshot, snapshotChunks } from './store/snapshot.ts';
 import type { StoreConflict, StoreStats } from './store/store-types.ts';
 
@@ -96,6 +96,16 @@ interface MapNode {
   forget(): void;
   /** The value that a conflict handler has returned could not be written. */
   mergeRefused(key: string, error: HearsayError): void;
+}
+
+/** How large this node's replica of a map is. */
+export interface MapUsage extends Pick<MapStats, 'tombstones' | 'bytes' | 'refused'> {
+  /** The name of the map. */
+  readonly name: string;
+  /** Number of values. */
+  readonly values: number;
+  /** The share of each of these limits that is used. At 1, this node can add no value. */
+  readonly used: Pick<MapLimits, 'records' | 'ownRecords' | 'totalBytes'>;
 }
 
 /**
@@ -335,6 +345,14 @@ export class ReplicatedMap {
       rumorsWaiting: this.#replica.spreader.waiting,
       rumorsDropped: this.#replica.spreader.dropped,
     };
+  }
+
+  /** @internal For the statistics of the node. */
+  get usage(): MapUsage {
+    const { capacity } = this.#store;
+    const { tombstones, bytes, refused } = this.stats;
+    const used = capacity.usedBy(groupKey(SPACE.own, this.#nodeBytes));
+    return { name: this.name, values: capacity.values, tombstones, bytes, refused, used };
   }
 
   /** The pieces of a snapshot, about ten thousand bytes each. The map may be changed between them. */

@@ -36,6 +36,13 @@ test.each(['alerts.yml', 'grafana.json'])('%s asks only for metrics that exist',
   expect(asked.filter((name) => !known.has(name))).toEqual([]);
 });
 
+test('each alert fires in a scenario that promtool runs', () => {
+  const all = (file, pattern) => new Set([...readText(file).matchAll(pattern)].map(([, name]) => name));
+  expect(all('test/interop/prometheus/alerts.test.yml', /alertname: (\w+)\n +exp_alerts:\n +- /g)).toEqual(
+    all('examples/monitoring/alerts.yml', /- alert: (\w+)/g),
+  );
+});
+
 test('the program of docs/metrics.md serves the metrics of its node', async () => {
   const [, program = ''] = /```js\n(.*?)```/s.exec(readText('docs/metrics.md')) ?? [];
   const folder = new Folder();

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { metricsText } from '../../src/metrics/index.ts';
+import { MAPS_MAX } from '../../src/metrics/maps.ts';
 import { histogram } from '../../src/metrics/metric.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
 import { joined } from '../helpers/simulations.ts';
@@ -34,6 +35,33 @@ test('the metrics of a node say how many members it knows and how fast they answ
 test('no metric has the name of a member as a label', async () => {
   const sim = joined(3, { seed: 3 }, 10_000);
   expect(await metricsText(sim.cluster('n0'))).not.toMatch(/"n[0-2]"/);
+});
+
+test('the metrics of a map say how large it is, and reach 1 where writes fail', async () => {
+  const sim = joined(2, { seed: 3 }, 1000);
+  const limits = { records: 4, ownRecords: 2, totalBytes: 1000 };
+  const [map, replica] = ['n0', 'n1'].map((name) => sim.cluster(name).map('carts', { limits }));
+  const read = async (name) => {
+    const values = parse(await metricsText(sim.cluster(name)));
+    const ratios = Object.keys(limits).map((limit) => `limit_ratio{map="carts",limit="${limit}"}`);
+    return ['values{map="carts"}', 'tombstones{map="carts"}', ...ratios].map((one) => values.get(`hearsay_map_${one}`));
+  };
+  for (const key of ['a', 'b', 'c']) map.set(key, 'x'.repeat(100));
+  map.own.set('d', '');
+  map.delete('c');
+  expect(await read('n0')).toEqual([3, 1, 0.75, 0.5, expect.closeTo(0.25, 1)]);
+  map.set('e', '');
+  await sim.runAsync(2000);
+  expect(await read('n1')).toEqual([4, expect.any(Number), 1, 0, (await read('n0'))[4]]);
+  expect(() => replica.set('f', '')).toThrow('records: expected at most 4');
+});
+
+test('among too many maps, the fullest have metrics', async () => {
+  const cluster = joined(1, { seed: 3 }, 0).cluster('n0');
+  for (let i = 0; i < MAPS_MAX; i++) cluster.map(`tenant-${i}`);
+  cluster.map('last').set('a', '');
+  const names = [...parse(await metricsText(cluster)).keys()].filter((name) => name.startsWith('hearsay_map_values'));
+  expect([names.length, names[0]]).toEqual([MAPS_MAX, 'hearsay_map_values{map="last"}']);
 });
 
 test('a histogram counts each bucket together with all smaller ones', () => {

@@ -2,6 +2,7 @@ import type { LinkStats } from '../../calls/calls.ts';
 import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { ShardStats } from '../../shards/types.ts';
+import type { MapUsage } from '../../state/replicated-map.ts';
 import type { TransportStats } from '../../transport/transport.ts';
 import type { Latency } from '../../util/latency.ts';
 import type { EventStats } from './event-outbox.ts';
@@ -48,6 +49,8 @@ export interface ClusterStats {
   readonly links?: LinkStats;
   /** One entry for each name of shards() and singleton(). Absent without any. */
   readonly shards?: readonly ShardStats[];
+  /** One entry for each open map, also for those of the registry and of shards. Absent without any. */
+  readonly maps?: readonly MapUsage[];
   /** Time until `registry.fetch()` has its response's headers or fails, by host name. Absent before the first. */
   readonly fetchLatency?: Readonly<Record<string, Latency>>;
 }
@@ -70,7 +73,7 @@ export function statsOfEngine(
 /** Adds the counters of the application's thread. Those that it does not have stay absent. */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
-  own: { readonly [Key in 'links' | 'shards' | 'fetchLatency']: ClusterStats[Key] },
+  own: { readonly [Key in 'links' | 'shards' | 'maps' | 'fetchLatency']: ClusterStats[Key] },
 ): Promise<ClusterStats> {
   return { ...(await ofRuntime), ...Object.fromEntries(Object.entries(own).filter(([, value]) => value)) };
 }

@@ -7,6 +7,7 @@ import type {
   MapConflict,
   MapRecord,
   MapStats,
+  MapUsage,
   Namespace,
   ReplicatedMap,
   SetOptions,
@@ -328,6 +329,11 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   /** The map's size, and this node's counters since it opened the map. */
   get stats(): MapStats {
     return this.#map.stats;
+  }
+
+  /** @internal For the statistics of the node. */
+  get usage(): MapUsage {
+    return this.#map.usage;
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
+import type { MapUsage } from '../../state/replicated-map.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
@@ -71,6 +72,10 @@ export class ClusterMaps {
 
   get names(): string[] {
     return [...this.#maps.keys()];
+  }
+
+  get usage(): MapUsage[] | undefined {
+    return this.#maps.size > 0 ? [...this.#maps.values()].map(({ usage }) => usage) : undefined;
   }
 
   /** Receives a piece of state from another member. */

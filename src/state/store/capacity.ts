@@ -39,6 +39,16 @@ export class Capacity {
     return this.#values;
   }
 
+  /** The share of each limit that is used. `owner` is the first key of a node's own values. */
+  usedBy(owner: RecordKey): MapSize {
+    const { records, ownRecords, totalBytes } = this.#limits;
+    return {
+      records: this.#values / records,
+      ownRecords: (this.#owned.get(owner.groupId) ?? 0) / ownRecords,
+      totalBytes: this.#valueBytes / totalBytes,
+    };
+  }
+
   /** True when tombstones have to be collected early. */
   get isOverfull(): boolean {
     const { records, totalBytes } = this.#limits;

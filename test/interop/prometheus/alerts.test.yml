@@ -133,3 +133,27 @@ tests:
               summary: 'Members of web that have failed: 1.'
               description: '`hearsay members` names them. Members that were taken away on purpose: `hearsay prune`.'
       - { eval_time: 8m, alertname: HearsayMembersFailed }
+  # A map grows by a tenth of its limit each minute, and the disk of an agent fills up.
+  - interval: 1m
+    input_series:
+      - { series: 'hearsay_map_limit_ratio{job="web",instance="a",map="carts",limit="records"}', values: '0.65 0.75 0.85 0.95 1 1 0.5' }
+      - { series: 'hearsay_map_limit_ratio{job="web",instance="a",map="carts",limit="totalBytes"}', values: '0.1x6' }
+      - { series: 'hearsay_unsaved_files{job="web",instance="a"}', values: '0 1 0 2 2 2 0' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HearsayMapNearLimit }
+      - eval_time: 4m
+        alertname: HearsayMapNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web, map: carts, limit: records }
+            exp_annotations:
+              summary: The map carts uses 100% of its limit records.
+              description: At the limit, new keys fail with ERR_MAP_LIMIT. Delete values, or raise the limit on all members.
+      - { eval_time: 6m, alertname: HearsayMapNearLimit }
+      - { eval_time: 2m, alertname: HearsayFilesUnsaved }
+      - eval_time: 4m
+        alertname: HearsayFilesUnsaved
+        exp_alerts:
+          - exp_labels: { severity: critical, job: web, instance: a }
+            exp_annotations:
+              summary: a cannot save its state, and a restart would lose it.
+              description: Its /healthz names the files and the errors.
