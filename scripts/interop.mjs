@@ -2,7 +2,7 @@
 // per scenario and ends with "N passed, N failed, N skipped".
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { newestChange } from './newest.mjs';
@@ -19,6 +19,7 @@ const RELEASED = '628c7aa1';
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
 const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
+const CONSUL_TEMPLATE = 'github.com/hashicorp/consul-template@v0.41.1';
 const REDIS = 'redis-server=8.8.0';
 const LIKE_MACOS = [process.execPath, '--import', './scripts/typescript.mjs', 'scripts/like-macos.ts'];
 const CONDAS = ['micromamba', 'mamba', 'conda'];
@@ -29,7 +30,7 @@ const CI = ['1', 'true'].includes(process.env.CI ?? '');
 /**
  * `prepare` installs what the suite needs and returns its environment variables, without the prefix INTEROP_.
  * It throws Unavailable when the suite cannot run here. `wrapper` returns the command that runs the suite.
- * Only suites with `hasBaseline` run under --baseline.
+ * Only suites with `hasBaseline` run under --baseline. Those with `isLong` run only when they are named.
  */
 const SUITES = {
   memberlist: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
@@ -69,6 +70,10 @@ const SUITES = {
       CONSUL_PROMETHEUS: optional('Prometheus with consul_sd_configs', installPrometheusWithConsul),
     }),
   },
+  restarts: {
+    isLong: true,
+    prepare: () => ({ CONSUL_TEMPLATE: installGo(CONSUL_TEMPLATE), CONSUL_PROMETHEUS: installPrometheusWithConsul() }),
+  },
   sockaddr: {
     prepare() {
       checkedNamespace(['unshare', '--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])]);
@@ -94,9 +99,12 @@ const SUITES = {
   macos: { wrapper: () => checkedNamespace(LIKE_MACOS) },
 };
 
+const namesOfSuites = (isLong) => Object.keys(SUITES).filter((name) => Boolean(SUITES[name].isLong) === isLong);
+
 const USAGE = `node scripts/interop.mjs [suite...]
 
-Runs all suites, or some of: ${Object.keys(SUITES).join(', ')}
+Runs all suites, or some of: ${namesOfSuites(false).join(', ')}
+These take long, and run only when named: ${namesOfSuites(true).join(', ')}
 
   --except        all suites but those named
   --prepare       only install and build what the suites need
@@ -148,7 +156,7 @@ function parseArguments() {
     if (unknown !== undefined) throw new Error(`unknown suite ${unknown}`);
     return {
       ...values,
-      suites: values.except || named.length === 0 ? all.filter((one) => !named.includes(one)) : named,
+      suites: values.except || named.length === 0 ? namesOfSuites(false).filter((one) => !named.includes(one)) : named,
     };
   } catch (error) {
     console.error(`interop: ${error.message}\n\n${USAGE}`);
@@ -226,6 +234,17 @@ function buildGo(program) {
   const offline = /dial tcp|no such host|i\/o timeout|proxyconnect|module lookup disabled/.test(built.stderr);
   const why = offline ? 'no Go modules can be fetched' : `test/interop/${program} does not build`;
   throw new Unavailable(why, CI || !offline);
+}
+
+/** Builds a published Go program: `module@version`. */
+function installGo(module) {
+  const folder = join(OUT, basename(module));
+  const program = join(folder, basename(module).split('@')[0]);
+  if (existsSync(program)) return program;
+  note(`building ${module}`);
+  run('go', ['install', '-trimpath', module], { env: { ...process.env, CGO_ENABLED: '0', GOBIN: folder } });
+  if (!existsSync(program)) throw new Unavailable(`Go could not build ${module}`);
+  return program;
 }
 
 /** The path of a program. Root installs a missing one from the Debian package `from`. */

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { whenAborted } from '../cluster/bridge/abort.ts';
 import { systemClock } from '../cluster/bridge/system-clock.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
@@ -9,6 +10,7 @@ import type { HttpServer } from './http/port.ts';
 import { type AgentLogbook, openLog } from './log.ts';
 import { firstContact } from './seeds/first-contact.ts';
 import { type FirstMembers, findFirstMembers } from './seeds/first-members.ts';
+import { FormerMembers } from './seeds/former-members.ts';
 import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
 import { LocalServices } from './services/local-services.ts';
@@ -19,7 +21,16 @@ import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
 import { Operations } from './system/operations.ts';
-import { answers, checkSocketPath, makeRuntimeFolder, publish, removeStale, socketPath } from './system/places.ts';
+import {
+  answers,
+  checkSocketPath,
+  dataFolder,
+  makeRuntimeFolder,
+  membersPath,
+  publish,
+  removeStale,
+  socketPath,
+} from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
@@ -55,6 +66,7 @@ export class Agent implements AgentContext {
   readonly #settings: LiveSettings;
   readonly #operations: Operations;
   readonly #first: FirstMembers;
+  readonly #former: FormerMembers;
   #server: HttpServer | undefined;
   /** Path of the unix socket. */
   #socket: string | undefined;
@@ -74,11 +86,9 @@ export class Agent implements AgentContext {
     const searched = new Promise<void>((resolve) => {
       this.#onSearched = resolve;
     });
-    // Nobody knows a port that the system has just chosen.
-    const mayBeFound = !settings.values.bind?.endsWith(':0');
     this.catalog = new Catalog(
       cluster,
-      searched.then(() => (mayBeFound ? firstContact(cluster, systemClock(true)) : undefined)),
+      searched.then(() => (isTransient(settings.values) ? undefined : firstContact(cluster, systemClock(true)))),
     );
     this.shards = new ShardHealth(cluster, systemClock(true));
     this.services = new LocalServices(cluster, log, systemClock(true));
@@ -87,7 +97,11 @@ export class Agent implements AgentContext {
     this.log = log;
     this.version = version;
     this.#settings = new LiveSettings(settings, readAgain, log);
-    this.#operations = new Operations(this, settings.values);
+    this.#former = new FormerMembers(
+      cluster,
+      settings.values.join?.join(' ') ?? (settings.values.alone ? 'alone' : ''),
+    );
+    this.#operations = new Operations(this, settings.values, this.#former);
     this.ended = new Promise((resolve, reject) => {
       this.#end = resolve;
       cluster.on('error', reject);
@@ -124,6 +138,7 @@ export class Agent implements AgentContext {
         await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent);
       await agent.#operations.restore(values);
       await agent.#listen(http);
+      await agent.#rememberMembers();
       await agent.#operations.start(values);
     } catch (error) {
       await agent.leave();
@@ -152,6 +167,14 @@ export class Agent implements AgentContext {
     if (socket === undefined) return;
     publish(socket, Number.parseInt(values.socketMode, 8));
     this.#socket = socket;
+  }
+
+  async #rememberMembers(): Promise<void> {
+    const { values } = this.#settings;
+    if (isTransient(values)) return;
+    const folder = dataFolder(values);
+    if (folder !== undefined) await this.#former.keepIn(join(folder, 'members.json'), this.files);
+    else if (this.#socket) await this.#former.keepIn(membersPath(this.cluster.name), this.files);
   }
 
   /** Path for the unix socket. undefined when there is no place for it, as on a read-only file system. */
@@ -235,7 +258,8 @@ export class Agent implements AgentContext {
     return delivery;
   }
 
-  leave(): Promise<void> {
+  leave({ isForGood = false } = {}): Promise<void> {
+    if (isForGood) this.#former.forget();
     this.#leaving ??= this.#leave();
     return this.#leaving;
   }
@@ -254,6 +278,11 @@ export class Agent implements AgentContext {
     await this.#operations.close(Math.max(CLOSE_MS, endsAt - Date.now()));
     this.#end();
   }
+}
+
+/** Nobody knows a port that the system has just chosen, so such an agent continues no earlier run. */
+function isTransient({ bind }: ReadSettings['values']): boolean {
+  return bind?.endsWith(':0') ?? false;
 }
 
 /** `cancel` ends only the start: the signal of a Cluster would later stop it without a leave. */

@@ -48,6 +48,6 @@ export interface AgentContext {
    * Answers who has them.
    */
   broadcast(data: Uint8Array): Promise<Delivery>;
-  /** Leaves the cluster and ends the process. */
-  leave(): Promise<void>;
+  /** Leaves the cluster and ends the process. `isForGood`: the next start does not return to this cluster by itself. */
+  leave(options?: { readonly isForGood?: boolean }): Promise<void>;
 }

@@ -2,7 +2,14 @@
 // virtual time.
 import { expect, it } from 'vitest';
 import { type Coordinate, distance } from '../../src/layers/coordinates/vivaldi.ts';
-import { nextEvent, startNodes } from '../helpers/clusters.ts';
+import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+
+it('pingAt() reaches a node of another cluster, but only by its own name', async () => {
+  const [a, b] = [await startNode('a'), await startNode('b')];
+  await expect.poll(() => a.admin.pingAt('b', b.self.address).catch(() => -1)).toBeGreaterThanOrEqual(0);
+  await expect(a.admin.pingAt('c', b.self.address)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  await expect(a.admin.pingAt('b', 'nowhere')).rejects.toThrow('address: expected "ip:port", got "nowhere"');
+});
 
 it('a cluster tells an operator whether all agree, who answers, how news spreads and why a member failed', async () => {
   const [a, b, c] = await startNodes(['a', 'b', 'c']);

@@ -22,7 +22,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       handle: () => {
         log.info({}, 'leaving the cluster, as asked over HTTP');
         // The answer has to go out first.
-        setImmediate(() => void agent.leave());
+        setImmediate(() => void agent.leave({ isForGood: true }));
         return text('The agent leaves the cluster, and exits.');
       },
     },

@@ -4,6 +4,7 @@ import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Settings } from '../settings/table.ts';
+import { dataFolder } from '../system/places.ts';
 import type { SavedFile } from '../system/saved-files.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
@@ -33,11 +34,10 @@ export class ServiceSources {
   readonly #services: LocalServices;
   readonly #folder: string | undefined;
 
-  constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>, { dataDir }: ServiceSettings) {
+  constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>, settings: ServiceSettings) {
     this.#agent = agent;
     this.#services = agent.services;
-    // systemd names the folder of a service with a state (StateDirectory=hearsay).
-    this.#folder = dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
+    this.#folder = dataFolder(settings);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { parseSource } from '../../cluster/seeds/sources.ts';
+import { parseSource, type Source } from '../../cluster/seeds/sources.ts';
 import { HearsayError } from '../../index.ts';
 import { healthRoutes } from '../api/health.ts';
 import type { AgentContext } from '../context.ts';
@@ -27,17 +27,16 @@ export class Operations {
   #monitoring: HttpServer | undefined;
   #dns: DnsServer | undefined;
 
-  constructor(agent: AgentContext, settings: Settings) {
+  constructor(agent: AgentContext, settings: Settings, former: Source) {
     const { join = [], handlers = [] } = settings;
     this.#agent = agent;
     this.#services = new ServiceSources(agent, settings);
     this.#systemd = new Systemd(agent.log);
     this.#handlers = new Handlers(agent.cluster, agent.log, handlers.map(parseHandler));
-    this.#finder = new MemberFinder(
-      agent.cluster,
-      agent.log,
-      join.flatMap((way) => parseSource(way) ?? []),
-    );
+    this.#finder = new MemberFinder(agent.cluster, agent.log, [
+      ...join.flatMap((way) => parseSource(way) ?? []),
+      former,
+    ]);
     agent.metricSources.push(() => this.#handlers.metrics());
   }
 

@@ -36,6 +36,16 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(tmpdir(), `hearsay-${process.getuid?.() ?? 'user'}`);
 }
 
+/** The folder for state that survives a restart, if any. systemd names that of a service (StateDirectory=hearsay). */
+export function dataFolder({ dataDir }: { readonly dataDir?: string | undefined }): string | undefined {
+  return dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
+}
+
+/** Where an agent without a data folder remembers its members, until the machine restarts. */
+export function membersPath(name: string): string {
+  return join(runtimeFolder(), `${fileName(name)}.members.json`);
+}
+
 /** Path of the socket of the agent with this name. */
 export function socketPath(name: string, folder: string = runtimeFolder()): string {
   if (process.platform === 'win32') return PIPE + fileName(name);

@@ -33,7 +33,8 @@ export interface RuntimeCommands {
   /** Announces that this node has replicated maps. */
   replicate: { args: []; answer: undefined };
   renewLeases: { args: [request: LeaseRequest]; answer: undefined };
-  ping: { args: [name: string]; answer: number };
+  /** With an address, `name` need not be a member. */
+  ping: { args: [name: string, address?: string]; answer: number };
   /** Pings all living members. */
   callRoll: { args: []; answer: RollCall };
   suspicions: { args: []; answer: readonly SuspicionReport[] };

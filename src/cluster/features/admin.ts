@@ -238,6 +238,14 @@ export class ClusterAdmin {
     return this.#clock().during(this.#requests.askOperator(to, request, TIMEOUT_MS));
   }
 
+  /**
+   * Pings the node of this name at this "ip:port", which need not be a member. A node of another name does not answer.
+   * Resolves with the round trip in ms, or rejects with ERR_TIMEOUT.
+   */
+  async pingAt(name: string, address: string): Promise<number> {
+    return this.#call('ping', targetArgument('name', name), String(address));
+  }
+
   /** Pings all living members, also those of memberlist and Serf: 2,000 per second, each up to five times. */
   async reachability(): Promise<Reachability> {
     const { trips, missing } = await this.#call('callRoll');

@@ -10,6 +10,7 @@ import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import type { Clock } from '../../util/clock.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { fingerprintOf, type Keyring } from '../../wire/keyring.ts';
@@ -21,6 +22,7 @@ import { callRoll } from '../bridge/roll-call.ts';
 import type { ClusterStats } from '../bridge/stats.ts';
 import { reportSuspicions, steadyEpoch } from '../bridge/suspicion-report.ts';
 import { REFUSED, type SerfPool } from '../features/serf-pool.ts';
+import { invalidValue } from '../input/describe.ts';
 import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts';
 
 /** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
@@ -211,11 +213,13 @@ export class CommandRunner {
       return undefined;
     },
     renewLeases: async (request) => void this.#driver.renewLeases(request),
-    ping: async (name) => {
-      if (!this.#driver.engine.member(name))
+    ping: async (name, address) => {
+      const at = address === undefined ? undefined : targetAddress(address);
+      if (address !== undefined && !at) throw invalidArgument(invalidValue('address', address, '"ip:port"'));
+      if (!at && !this.#driver.engine.member(name))
         throw new HearsayError('ERR_MEMBER_UNKNOWN', `ping: no member is named ${JSON.stringify(name)}`);
       const sentMs = this.#driver.clock.now();
-      const outcome = await this.#run((engine, now) => engine.ping(now, name), PING_TIMEOUT_MS);
+      const outcome = await this.#run((engine, now) => engine.ping(now, name, at), PING_TIMEOUT_MS);
       if (!outcome.ok) throw new HearsayError('ERR_TIMEOUT', `ping ${name}: no answer`);
       return this.#driver.clock.now() - sentMs;
     },

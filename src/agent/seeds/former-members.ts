@@ -1,0 +1,94 @@
+import { readFile } from 'node:fs/promises';
+import { writeAtomically } from '../../cluster/features/atomic-file.ts';
+import type { Source } from '../../cluster/seeds/sources.ts';
+import type { Cluster, Member } from '../../index.ts';
+import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
+
+const MEMBERS_FORMAT = 1;
+/** One that answers is enough. */
+export const REMEMBERED_MAX = 8;
+
+type Entry = readonly [name: string, address: string];
+
+/**
+ * Remembers some members for the next start. Nobody looks for an agent that has left, and the others look for a failed
+ * one ever more rarely, so a restarted agent without a live seed would take itself for the first of a new cluster.
+ */
+export class FormerMembers implements Source {
+  readonly text = 'the members of the last run';
+  readonly #cluster: Cluster;
+  /** The settings that choose the cluster. With other ones, the agent is meant for another cluster. */
+  readonly #seeds: string;
+  /** Addresses by name. */
+  #remembered = new Map<string, string>();
+  /** Those of the last run, until the agent is in a cluster again. */
+  #sought: readonly Entry[] = [];
+  #hasAsked = false;
+  #file: SavedFile | undefined;
+
+  constructor(cluster: Cluster, seeds: string) {
+    this.#cluster = cluster;
+    this.#seeds = seeds;
+  }
+
+  /** Loads the members of the last run from `path`, and keeps those of this run there. */
+  async keepIn(path: string, files: SavedFiles): Promise<void> {
+    const file = files.add(path, () => {
+      const saved = { format: MEMBERS_FORMAT, seeds: this.#seeds, members: [...this.#remembered] };
+      return writeAtomically(path, [Buffer.from(JSON.stringify(saved))]);
+    });
+    this.#sought = await read(file, this.#seeds);
+    this.#file = file;
+    this.#cluster.on('join', (member) => {
+      if (this.#remembered.size < REMEMBERED_MAX || this.#remembered.has(member.name)) this.#choose();
+    });
+    const replace = ({ name }: Member): void => {
+      if (this.#remembered.has(name)) this.#choose();
+    };
+    this.#cluster.on('dead', replace).on('leave', replace);
+    if (this.#cluster.members().length > 1) this.#choose();
+  }
+
+  /** The addresses at which former members answer to their names. Another cluster may have the others by now. */
+  async find(): Promise<string[]> {
+    // The first attempt asks in any case: a seed may have restarted too, and know nobody either.
+    if (this.#hasAsked && this.#cluster.members().length > 1) this.#sought = [];
+    this.#hasAsked = true;
+    const absent = this.#sought.filter(([name]) => this.#cluster.member(name)?.status !== 'alive');
+    const pings = await Promise.allSettled(absent.map(([name, address]) => this.#cluster.admin.pingAt(name, address)));
+    return absent.filter((_, i) => pings[i]?.status === 'fulfilled').map(([, address]) => address);
+  }
+
+  /** The agent leaves its cluster for good. */
+  forget(): void {
+    this.#remembered.clear();
+    this.#file?.changed();
+    this.#file = undefined;
+  }
+
+  /** Failed members fill up the list, because an agent that is cut off sees all as failed. */
+  #choose(): void {
+    if (!this.#file || this.#cluster.isStopped) return;
+    const others = this.#cluster.members({ all: true }).filter(({ isSelf, status }) => !isSelf && status !== 'left');
+    const rankOf = ({ status }: Member): number => Number(status === 'dead') + Math.random();
+    const ranked = others.map((member) => ({ member, rank: rankOf(member) })).sort((a, b) => a.rank - b.rank);
+    this.#remembered = new Map(ranked.slice(0, REMEMBERED_MAX).map(({ member }) => [member.name, member.address]));
+    this.#file.changed();
+    void this.#file.save();
+  }
+}
+
+async function read(file: SavedFile, seeds: string): Promise<readonly Entry[]> {
+  try {
+    const saved = JSON.parse(await readFile(file.path, 'utf8'));
+    const err = new Error(`it has format ${saved.format}, and this version of hearsay reads ${MEMBERS_FORMAT}`);
+    if (saved.format > MEMBERS_FORMAT) file.protect('it is from a newer version of hearsay', err);
+    else if (saved.format !== MEMBERS_FORMAT) throw err;
+    else if (saved.seeds === seeds) return [...new Map<string, string>(saved.members)].slice(0, REMEMBERED_MAX);
+  } catch (err) {
+    const { code } = err as NodeJS.ErrnoException;
+    if (code === undefined) await file.setAside(err);
+    else if (code !== 'ENOENT') file.protect('it could not be loaded', err);
+  }
+  return [];
+}
