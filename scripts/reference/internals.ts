@@ -1,9 +1,10 @@
-// Removes what TypeDoc shows of the implementation: placeholders for destructured parameters, and a base class
-// that is not exported.
+// Removes what TypeDoc shows of the implementation: placeholders for destructured parameters, and base classes
+// that are not exported.
+import { isUnlisted, type TypeReference } from './named-types.ts';
 
-interface Type {
-  readonly name?: string;
+interface Type extends TypeReference {
   readonly typeArguments?: readonly Type[];
+  visit(visitor: unknown): void;
 }
 
 /** The part of TypeDoc's Reflection that is used here. */
@@ -15,9 +16,9 @@ export interface Reflection {
   typeHierarchy?: unknown;
   inheritedFrom?: Type;
   overwrites?: Type;
+  getFullName(): string;
+  getChildByName(path: readonly string[]): Reflection | undefined;
 }
-
-const PRIVATE_BASE = /^Owned\b/;
 
 /** `options`, or the last word of its type: `instance` for `Pick<Instance, 'id'>`. */
 function parameterName({ flags, type }: Reflection): string {
@@ -27,9 +28,9 @@ function parameterName({ flags, type }: Reflection): string {
 
 export function hideInternals(reflection: Reflection): void {
   if (reflection.name === '__namedParameters') reflection.name = parameterName(reflection);
-  if (PRIVATE_BASE.test(reflection.inheritedFrom?.name ?? '')) delete reflection.inheritedFrom;
-  if (PRIVATE_BASE.test(reflection.overwrites?.name ?? '')) delete reflection.overwrites;
-  if (PRIVATE_BASE.test(reflection.extendedTypes?.[0]?.name ?? '')) {
+  if (!reflection.inheritedFrom?.reflection) delete reflection.inheritedFrom;
+  if (!reflection.overwrites?.reflection) delete reflection.overwrites;
+  if (reflection.extendedTypes?.some(isUnlisted)) {
     delete reflection.extendedTypes;
     delete reflection.typeHierarchy;
   }

@@ -1,13 +1,15 @@
 // `make reference`: writes docs/reference from the published types. It fails on an entry without a
-// description, and with --check also when the pages are outdated.
+// description and on a type without an entry, and with --check also when the pages are outdated.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { withReadableAnchors } from './anchors.ts';
 import { bareEntries, tuningDescriptions } from './descriptions.ts';
+import { readExamples } from './examples.ts';
 import { hideInternals, type Reflection } from './internals.ts';
-import { exportClause, PAGES, summaryOf } from './pages.ts';
+import { isUndocumented, OPAQUE_SECTION, type TypeReference } from './named-types.ts';
+import { exportsOf, PAGES, summaryOf } from './pages.ts';
 import { withoutRepeats } from './repeats.ts';
 
 const TOOLS = resolve('out/reference');
@@ -20,7 +22,7 @@ if (!existsSync(join(TOOLS, 'node_modules/typedoc')))
 
 const entryPoints = PAGES.map((page) => {
   const file = join(TOOLS, `${page.name}.ts`);
-  const exports = `export ${exportClause(page)} from '../../dist/esm/types/${page.entry}.js';`;
+  const exports = exportsOf(page, '../../dist/cjs/types');
   writeFileSync(file, `/**\n * ${summaryOf(page)}\n * @module\n */\n${exports}\n`);
   return file;
 });
@@ -67,7 +69,9 @@ const options = {
   ...Object.fromEntries(tables.map((table) => [`${table}Format`, 'table'])),
   tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
 };
-const { Application, Comment } = await import(pathToFileURL(join(TOOLS, 'node_modules/typedoc/dist/index.js')).href);
+const { Application, Comment, CommentTag, makeRecursiveVisitor } = await import(
+  pathToFileURL(join(TOOLS, 'node_modules/typedoc/dist/index.js')).href
+);
 const app = await Application.bootstrapWithPlugins(options);
 const project = await app.convert();
 if (!project) process.exit(1);
@@ -77,10 +81,26 @@ for (const entry of bareEntries(project)) {
   if (text) entry.comment = new Comment([{ kind: 'text', text }]);
   else app.logger.error(`${entry.getFullName()} has no description: add a doc comment, or @internal`);
 }
-for (const reflection of Object.values<Reflection>(project.reflections)) hideInternals(reflection);
+for (const reflection of Object.values<Reflection>(project.reflections)) {
+  hideInternals(reflection);
+  const reference = (type: TypeReference): void => {
+    if (isUndocumented(type))
+      app.logger.error(`${reflection.getFullName()} names ${type.name}: add it to scripts/reference/named-types.ts`);
+  };
+  reflection.type?.visit(makeRecursiveVisitor({ reference }));
+}
+for (const { owner, method, code } of readExamples()) {
+  const path = owner === 'functions' ? [method] : [owner, method];
+  const entry = project.children.map((page: Reflection) => page.getChildByName(path)).find(Boolean);
+  // Of the overloads of start(), the usual one is the last.
+  const comment = entry?.signatures?.at(method === 'start' ? -1 : 0).comment;
+  if (comment) comment.blockTags.push(new CommentTag('@example', [{ kind: 'code', text: `\`\`\`js\n${code}\`\`\`` }]));
+  else app.logger.error(`scripts/reference/examples.md: there is no method ${path.join('.')}`);
+}
 await app.generateOutputs(project);
 if (app.logger.hasErrors()) process.exit(1);
 const pages = new Map(readdirSync(OUT).map((file) => [file, readFileSync(join(OUT, file), 'utf8')]));
+pages.set('types.md', `${pages.get('types.md')}\n${OPAQUE_SECTION}`);
 for (const [file, page] of withReadableAnchors(pages)) writeFileSync(join(OUT, file), withoutRepeats(page));
 
 if (!process.argv.includes('--check')) {

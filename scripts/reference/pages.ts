@@ -1,9 +1,10 @@
 // Which exports go on which page of the reference.
 import { readFileSync } from 'node:fs';
+import { SUPPORTING } from './named-types.ts';
 
 export interface Page {
   readonly name: string;
-  /** The entry point below src/, without extension. */
+  /** The entry point below src/, without extension. Empty for the page of types that none exports. */
   readonly entry: string;
   readonly description: string;
   /** Selects exports by their source file, and the first match wins. Without it the page has the whole entry point. */
@@ -58,16 +59,24 @@ export const PAGES: readonly Page[] = [
     entry: 'socket-io/index',
     description: '`hearsay/socket.io`: an adapter for Socket.IO servers in several processes.',
   },
+  { name: 'types', entry: '', description: 'Types that other pages name, and that the package does not export.' },
 ];
 
 const BETA: readonly string[] = ['actors', 'layers', 'leaf', 'shards'];
 
 /** The text at the top of a page, and in the index. */
-export const summaryOf = ({ name, description }: Page): string =>
-  `${description} Status: ${BETA.includes(name) ? 'beta' : 'stable'}.`;
+export const summaryOf = ({ name, entry, description }: Page): string =>
+  entry ? `${description} Status: ${BETA.includes(name) ? 'beta' : 'stable'}.` : description;
+
+/** The source of a page: re-exports from the declarations in `folder`. */
+export function exportsOf(page: Page, folder: string): string {
+  if (page.entry) return `export ${exportClause(page)} from '${folder}/${page.entry}.cjs';`;
+  const lines = Object.entries(SUPPORTING).map(([file, names]) => `export { ${names} } from '${folder}/${file}.cjs';`);
+  return lines.join('\n');
+}
 
 /** The export clause of a page. Throws when an export of its entry point belongs on no page. */
-export function exportClause(page: Page): string {
+function exportClause(page: Page): string {
   if (!page.files) return '*';
   const source = readFileSync(`src/${page.entry}.ts`, 'utf8');
   const statements = [...source.matchAll(/^export (?:type )?\{([^}]*)\} from '(.*)'/gm)];

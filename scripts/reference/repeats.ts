@@ -9,10 +9,14 @@ const ERROR_CODES = /(?:\\\| `"ERR_\w+"` ){40,}/g;
 /** The default type argument of typed arrays, in code and in text. */
 const ANY_BUFFER = /<ArrayBufferLike>|\\<`ArrayBufferLike`\\>/g;
 
+/** TypeDoc drops the dots of a rest parameter inside a conditional type, as in ActorStub. */
+const REST_PARAMETER = /\bargs: (?=(?:infer )?Args\))/g;
+
 export const withoutRepeats = (page: string): string =>
   page
     .replace(PLAIN_RETURN, '')
     .replace(INHERITANCE, '')
     .replace(ERROR_CODES, '[`ErrorCode`](errors.md#errorcode) ')
     .replace(ANY_BUFFER, '')
+    .replace(REST_PARAMETER, '...args: ')
     .replaceAll('| ------ ', '|---');

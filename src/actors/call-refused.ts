@@ -4,9 +4,7 @@ import { HearsayError } from '../util/errors.ts';
  * A method throws it to refuse a call as an ordinary result: the state is unchanged, nothing is logged, and the call
  * rejects with an equal error. Its `code` is ERR_CALL_REFUSED.
  *
- * ```ts
- * if (cents < lot.min) throw new CallRefused('too low', { min: lot.min });
- * ```
+ * For example: `throw new CallRefused('too low', { min: lot.min })`.
  */
 export class CallRefused extends HearsayError {
   /** JSON for the caller. */

@@ -45,6 +45,8 @@ export interface Actors<Methods> {
  * `never` when the state is not JSON, as with a `Set` or a `Date` in it; the compiler's error names the field.
  *
  * ```ts
+ * import { actors } from 'hearsay/actors';
+ *
  * const carts = actors(cluster, 'carts', {
  *   init: () => ({ items: [] as string[] }),
  *   methods: { add: (cart, item: string) => cart.items.push(item) },

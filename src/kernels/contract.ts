@@ -13,6 +13,7 @@ import type { Address } from '../util/address.ts';
 /** Memory that a kernel borrows. It is shared when other threads read it. */
 export type Arena = ArrayBuffer | SharedArrayBuffer;
 
+/** The addon, or the TypeScript implementation. */
 export type BackendName = 'native' | 'js';
 
 /** Stands for a status that we do not know. */

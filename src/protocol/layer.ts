@@ -151,11 +151,13 @@ export interface SendOptions {
 
 /** An update that this member has received recently. */
 export interface RecentUpdate {
+  /** What happened. */
   readonly kind: 'join' | 'update' | 'dead' | 'leave' | 'broadcast';
   /** The member that the update is about, or the sender of the broadcast. */
   readonly about: string;
   /** For a broadcast: an id that is the same at all members. For all other updates: ''. */
   readonly id: string;
+  /** When it arrived, ms on the engine's clock. */
   readonly heardMs: number;
 }
 
@@ -173,11 +175,15 @@ export interface MemberDigest {
  * index is valid until the list changes. This only happens between two calls of a layer.
  */
 export interface Places {
+  /** Number of members in the list. */
   readonly size: number;
   /** Index of the first member at or after this position. `size` if there is none. */
   firstAt(position: number): number;
+  /** The position of the member at this index. */
   position(index: number): number;
+  /** The position of the member with this name. */
   positionOf(name: string): number;
+  /** The member at this index. */
   member(index: number): MemberRef;
   /** True when the member has been alive for so long that it knows all others and they know it. */
   isSettled(index: number): boolean;

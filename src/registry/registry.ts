@@ -46,7 +46,7 @@ const SERVICE = {
  * const registry = cluster.registry();
  * const web = await registry.register({ name: 'web', port: 8080 });
  * registry.instances('web');                       // from memory, without instances of crashed members
- * await registry.ready('db');                      // waits for an instance
+ * await registry.ready('web');                     // waits for an instance
  * ```
  */
 export class Registry<S extends ServicesOf<S> = Services> {

@@ -68,8 +68,8 @@ export interface Call<M = Meta> {
  * works in our own.
  *
  * ```js
- * const api = registry.upstream('api');
- * await fetch(api.url('/users'));
+ * const web = registry.upstream('web');
+ * await fetch(web.url('/users'));
  * ```
  *
  * With pick() instead of url(), calls can report a failure, and the next call uses another instance.

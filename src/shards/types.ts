@@ -2,9 +2,11 @@ import type { AlarmStats } from '../util/alarm-stats.ts';
 import type { ErrorCode } from '../util/errors.ts';
 import type { Latency } from '../util/latency.ts';
 
-type Awaitable<T> = T | PromiseLike<T>;
+/** A value, or a promise of it. */
+export type Awaitable<T> = T | PromiseLike<T>;
+/** What `answer` returns. The caller gets it as bytes, and a number as its decimal text. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
-type Answer = Uint8Array | string | number | undefined | void;
+export type ShardAnswer = Uint8Array | string | number | undefined | void;
 
 /** The argument of `gain`: a shard that this host now owns. */
 export interface ShardGain {
@@ -98,7 +100,7 @@ export interface SingletonOptions<S = unknown> {
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
   readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
   /** Answers a call with at most 1 MiB. Calls run concurrently. */
-  readonly answer?: ((shard: S, call: ShardCall) => Awaitable<Answer>) | undefined;
+  readonly answer?: ((shard: S, call: ShardCall) => Awaitable<ShardAnswer>) | undefined;
   /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
   readonly lose?: ((shard: S) => Awaitable<Uint8Array | string | undefined | void>) | undefined;

@@ -26,6 +26,7 @@ class Part {
   protected readonly name: Uint8Array;
   protected readonly assertOpen: () => void;
 
+  /** @internal */
   constructor(store: MapStore, name: Uint8Array, assertOpen: () => void) {
     this.store = store;
     this.name = name;
@@ -110,7 +111,7 @@ export class MapSet extends Part {
     return this.values().length;
   }
 
-  /** The element in a record's key. */
+  /** @internal The element in a record's key. */
   static elementIn(rest: Uint8Array): Uint8Array | undefined {
     return parseElement(rest)?.element;
   }
@@ -163,7 +164,7 @@ export class MultiRegister extends Part {
     return siblings.length > 0;
   }
 
-  /** The value in a payload. */
+  /** @internal The value in a payload. */
   static valueIn(payload: Uint8Array): Uint8Array | undefined {
     return decodeSibling(payload)?.value;
   }

@@ -15,7 +15,7 @@ const STRATEGY_NAMES = {
   scuttlebutt: SCUTTLEBUTT,
   peelBack: PEEL_BACK,
 } as const satisfies Record<string, Strategy>;
-/** The name of a strategy by which anti-entropy finds the differences between two replicas. */
+/** The name of a strategy by which anti-entropy finds the differences between two replicas. @useDeclaredType */
 export type StrategyName = keyof typeof STRATEGY_NAMES;
 
 /**

@@ -32,7 +32,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
 
-  /** `bytesOf` says how much of `capacityBytes` an entry takes; a single entry always fits. */
+  /** @internal `bytesOf` says how much of `capacityBytes` an entry takes; a single entry always fits. */
   constructor(
     capacity: number,
     onClose: () => void,

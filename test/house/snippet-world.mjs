@@ -39,6 +39,7 @@ for (const file of process.argv.slice(2)) {
   seeds.push(peer.self.address);
   peer.answer(() => 1);
   peer.map('services').set('limits/web', '10');
+  peer.map('settings');
   await peer.registry().register({ name: 'web', port });
   const cluster = await Cluster.start({ name: 'db-2', thread: 'inline' });
   await cluster.registry().ready('web');

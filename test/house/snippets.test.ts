@@ -1,11 +1,12 @@
 // @module-tag slow
 // The code in the documents for users compiles against the published types, and runs. The recipes run in
-// recipes.test.ts, and in `make interop` where they need other packages.
+// recipes.test.ts, and in `make interop` where they need other packages, as does the tutorial.
 import { readdirSync } from 'node:fs';
 import { basename } from 'node:path';
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder, freePort } from '../../scripts/programs.mjs';
+import { readExamples } from '../../scripts/reference/examples.ts';
 import { CLI, readText, repoPath } from '../helpers/files.ts';
 import { compile } from './compile.ts';
 
@@ -36,15 +37,48 @@ function snippetsOf(document: string): [file: string, code: string][] {
 }
 
 const PAGES = readdirSync(repoPath('docs'))
-  .filter((name) => name.endsWith('.md') && name !== 'recipes.md')
+  .filter((name) => name.endsWith('.md') && !['recipes.md', 'tutorial.md'].includes(name))
   .map((name) => `docs/${name}`);
+
+const SIMULATION = "import { Simulation } from 'hearsay/sim'; const sim = new Simulation(); sim.addNodes(3);";
+const ACTORS = "import { actors, memoryStore, postgresStore } from 'hearsay/actors';";
+
+/** What the reference's examples of a class take for granted, beyond CONTEXT. */
+const PRELUDES: Record<string, string> = {
+  Registration: "const registration = await registry.register({ name: 'api', port: 8080 });",
+  Shards: "const shards = cluster.shards('carts', { gain: () => ({}), answer: () => 'ok' });",
+  Actors: `${ACTORS} const carts = actors(cluster, 'carts', { init: () => ({}), methods: { add: (_, item = '') => item } });`,
+  ActorContext: ACTORS,
+  AlarmContext: ACTORS,
+  Simulation: SIMULATION,
+  functions: `${ACTORS}
+    import { metricsText } from 'hearsay/prometheus';
+    import { createAdapter } from 'hearsay/socket.io';
+    const pool = { query: async () => ({ rows: [] }) };`,
+};
+
+/** The examples of the reference: one program for the methods of each class, and one for each doc comment's. */
+function referenceSnippets(): [file: string, code: string][] {
+  const examples = readExamples();
+  const programs = new Map(examples.map(({ owner }) => [`reference-${owner}.mjs`, PRELUDES[owner] ?? '']));
+  for (const { owner, code } of examples) {
+    const file = `reference-${owner}.mjs`;
+    programs.set(file, `${programs.get(file)}\n{\n${code}}`);
+  }
+  const inComments = readdirSync(repoPath('docs/reference'))
+    .flatMap((name) => snippetsOf(`docs/reference/${name}`))
+    // The other blocks of TypeScript are signatures.
+    .filter(([file, code]) => (file.endsWith('.mts') ? code.startsWith('import ') : true))
+    .filter(([, code]) => !examples.some((example) => example.code === code));
+  return [...programs, ...inComments];
+}
 
 /** Their snippets run in test/cluster/transcripts.test.ts, and below. */
 const RUN_APART = ['docs/warnings.md', 'docs/dns.md'];
 
-test('every snippet of the README and the manual compiles under strict', () => {
+test('every snippet of the README, the manual and the reference compiles under strict', () => {
   const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));
-  const snippets = [...['README.md', ...PAGES].flatMap(snippetsOf), ...recipes];
+  const snippets = [...['README.md', ...PAGES].flatMap(snippetsOf), ...recipes, ...referenceSnippets()];
   expect(snippets.length).toBeGreaterThan(40);
   const imported = IMPORTED.map((path) => [basename(path), readText(`examples/${path}`)]);
   const files = Object.fromEntries([...snippets, ...imported, ['context.d.ts', CONTEXT]]);
@@ -60,7 +94,7 @@ function newFolder(): Folder {
   return folder;
 }
 
-test('every snippet of the manual runs', async () => {
+test('every snippet of the manual and the reference runs', async () => {
   const folder = newFolder();
   const copy = (path: string, name = basename(path)) => folder.write(name, readText(path));
   folder.write('package.json', '{ "type": "module" }');
@@ -69,6 +103,7 @@ test('every snippet of the manual runs', async () => {
   for (const path of IMPORTED) copy(`examples/${path}`);
   const files = PAGES.filter((page) => !RUN_APART.includes(page))
     .flatMap(snippetsOf)
+    .concat(referenceSnippets())
     // test/sim/examples.test.ts runs those that are tests themselves.
     .filter(([, code]) => !code.includes("'node:test'"))
     .map(([file, code]) => {
@@ -76,9 +111,13 @@ test('every snippet of the manual runs', async () => {
       return `${file}.mjs`;
     });
   expect(files.length).toBeGreaterThan(30);
-  const program = folder.node(['snippet-world.mjs', ...files]);
-  await program.ended();
-  expect(program.output.match(/(?<=^ran ).*/gm), program.output).toEqual(files);
+  // Snippets mostly wait, so two processes share them.
+  const run = async (share: string[]) => {
+    const program = folder.node(['snippet-world.mjs', ...share]);
+    await program.ended();
+    expect(program.output.match(/(?<=^ran ).*/gm), program.output).toEqual(share);
+  };
+  await Promise.all([0, 1].map((half) => run(files.filter((_, i) => i % 2 === half))));
 });
 
 test('the snippet of docs/dns.md gets the port of a service from an agent', async () => {

@@ -149,6 +149,9 @@ export function dataBytes(event: ClusterEvent): number {
  * run on the application's thread.
  *
  * ```ts
+ * import { subscribe } from 'node:diagnostics_channel';
+ * import type { DiagnosticsChannels } from 'hearsay';
+ *
  * subscribe('hearsay:probe', (message) => {
  *   const { member, rttMs } = message as DiagnosticsChannels['hearsay:probe'];
  * });

@@ -123,6 +123,7 @@ export class ClusterAdmin {
   readonly #requests: Requests;
   readonly #shards: Overview;
 
+  /** @internal */
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
     this.#shards = shards;
     this.#call = call;

@@ -12,7 +12,7 @@ import type { TopicOptions } from './topics.ts';
 const TIMEOUT_MS = 5000;
 const LIMIT_DEFAULT = 10;
 
-/** How the answers of all members become one. */
+/** How the answers of all members become one. @useDeclaredType */
 export type Combine = keyof typeof COMBINE;
 
 /** Options of an `ask()` to all members, whose answers are aggregated. */

@@ -14,6 +14,7 @@ export class ClusterKeys {
   readonly #layers: LayerCaller;
   readonly #requests: Pick<Requests, 'keySaver'>;
 
+  /** @internal */
   constructor(call: Bridge['call'], requests: Pick<Requests, 'keySaver'>) {
     this.#call = call;
     this.#layers = layerCallerOf(call);

@@ -71,7 +71,7 @@ export interface ClusterMapEvents {
  * services.own.setJson('web', { port: 8080 });           // removed a minute after this node is gone
  * services.set('config/limit', '100', { ttlMs: 60_000 }); // everybody may write it; the last writer wins
  * services.get('config/limit');                           // bytes, at once, from memory
- * for await (const { type, key } of services.subscribe({ prefix: 'config/' })) console.log(type, key);
+ * services.on('change', ({ type, key }) => console.log(type, key));
  * ```
  *
  * Reading and writing are synchronous and wait for nobody. Other members get a write within some tenths of a

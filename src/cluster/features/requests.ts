@@ -42,7 +42,8 @@ export interface Question {
 
 /** Answers a request. If it throws, the asking member finds the message under `errors`. */
 export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
-type Answer = Uint8Array | string | number;
+/** What a handler of requests returns. The asking member gets it as bytes, and a number as its decimal text. */
+export type Answer = Uint8Array | string | number;
 
 /** An answer as the layers take it. */
 interface Reply {

@@ -53,6 +53,7 @@ abstract class Owned {
   readonly clock: ShardClock;
   protected readonly group: Group;
 
+  /** @internal */
   constructor(group: Group) {
     this.name = group.context.name;
     this.clock = group.context.clock;
@@ -115,14 +116,14 @@ abstract class Owned {
  * State that is keyed by user, room or device, and lives on one process at a time (docs/shards.md).
  *
  * ```js
- * const carts = cluster.shards('carts', { gain, answer, lose });
- * const reply = await carts.ask('user-17', 'apple');
+ * const carts = cluster.shards('carts', { gain: () => new Map(), answer: (shard, { key }) => shard.get(key) });
+ * const reply = await carts.ask('user-17');
  * ```
  */
 export class Shards extends Owned {
   readonly #count: number;
 
-  /** Created by Cluster.shards(). */
+  /** @internal Created by Cluster.shards(). */
   constructor(group: Group, count: number) {
     super(group);
     this.#count = count;

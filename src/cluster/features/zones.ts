@@ -30,10 +30,13 @@ export interface ZoneInfo {
 
 /** Bytes of packets, and of the streams that were opened on our side. */
 export interface ZoneLinkTraffic {
+  /** To that zone. */
   readonly sent: number;
+  /** From that zone. */
   readonly received: number;
-  /** The average of the last ten seconds. */
+  /** To that zone, averaged over the last ten seconds. */
   readonly sentPerSecond: number;
+  /** From that zone, averaged over the last ten seconds. */
   readonly receivedPerSecond: number;
 }
 

@@ -19,13 +19,18 @@ export interface MemberHandle {
  * Reads a cluster's members from any thread, without messages:
  *
  * ```js
- * // main thread
- * const worker = new Worker('./work.js', { workerData: cluster.memberHandle });
- * cluster.on('handle', (handle) => worker.postMessage(handle)); // when the table had to grow
- * // work.js
- * const reader = new MemberReader(workerData);
- * parentPort.on('message', (handle) => reader.replace(handle));
- * reader.members();
+ * import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+ * import { Cluster, MemberReader } from 'hearsay';
+ *
+ * if (isMainThread) {
+ *   const cluster = await Cluster.start();
+ *   const worker = new Worker(new URL(import.meta.url), { workerData: cluster.memberHandle });
+ *   cluster.on('handle', (handle) => worker.postMessage(handle)); // when the table had to grow
+ * } else {
+ *   const reader = new MemberReader(workerData);
+ *   parentPort?.on('message', (handle) => reader.replace(handle));
+ *   console.log(reader.members());
+ * }
  * ```
  */
 export class MemberReader {

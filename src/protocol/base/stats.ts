@@ -11,7 +11,9 @@ export const ROUND_TRIP_BOUNDS_MS: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 
 
 /** Bytes of packets, and of the streams that this member opened. */
 export interface ZoneBytes {
+  /** To that zone. */
   sent: number;
+  /** From that zone. */
   received: number;
 }
 

@@ -149,7 +149,7 @@ const PRESETS = {
   fast: { ringIntervalMs: 250, urgentNews: true },
 } as const satisfies Readonly<Record<string, Partial<TuningValues>>>;
 
-/** The name of a preset of protocol values (docs/tuning.md). */
+/** The name of a preset of protocol values (docs/tuning.md). @useDeclaredType */
 export type ProfileName = keyof typeof PRESETS;
 
 /** What nodes run that name no profile. */

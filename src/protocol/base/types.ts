@@ -178,6 +178,7 @@ export type MergeFilter = (
 /** Everything that can happen to a member. */
 export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'leave', 'stall', 'resume'] as const;
 
+/** The name of an event about a member. @useDeclaredType */
 export type MemberEventName = (typeof MEMBER_EVENTS)[number];
 
 /**

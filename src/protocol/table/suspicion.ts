@@ -100,8 +100,10 @@ export class Suspicion {
   }
 }
 
+/** How a suspicion ended, or `waiting` while it runs. */
 export type SuspicionOutcome = 'waiting' | 'answered' | 'failed' | 'left';
 
+/** One event in the course of a suspicion. */
 export interface SuspicionStep {
   /** On the engine's clock. */
   readonly atMs: number;

@@ -90,6 +90,7 @@ export class Network {
   readonly #freeMs = new Map<string, number>();
   readonly #random: Prng;
 
+  /** @internal */
   constructor(options: NetworkOptions, seed: number) {
     this.options = options;
     this.#random = new Prng(seed);

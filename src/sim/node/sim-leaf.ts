@@ -52,6 +52,7 @@ export class SimLeaf implements Station, Step {
   readonly #outside: LeafOutside;
   #dueMs = Number.POSITIVE_INFINITY;
 
+  /** @internal */
   constructor(name: string, address: Address, seeds: readonly Address[], random: Prng, outside: LeafOutside) {
     this.name = name;
     this.address = address;

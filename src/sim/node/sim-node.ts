@@ -97,6 +97,7 @@ export class SimNode {
   /** Which kernels the current process runs. */
   backend!: RuntimeHello['backend'];
 
+  /** @internal */
   constructor(name: string, rate: number, history: number, luck: Prng, make: () => Body) {
     this.name = name;
     this.#rate = rate;

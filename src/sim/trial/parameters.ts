@@ -34,7 +34,7 @@ export const FAULT_KINDS = [
   'accuse',
   'lies',
 ] as const;
-/** `liar` is a member that makes false claims about all others. It is drawn separately. */
+/** `liar` is a member that makes false claims about all others. It is drawn separately. @useDeclaredType */
 export type FaultKind = (typeof FAULT_KINDS)[number] | 'liar';
 
 /** All parameters of a trial, drawn from its seed. */
