@@ -23,7 +23,7 @@ const UNITS = [
 const SEPARATE = [
   'test/agent/http/node-server.test.ts',
   'test/cluster/{handover,launch,option-forms,thread-time}.test.ts',
-  'test/house/recipes.test.ts',
+  'test/house/{recipes,recipe-faults}.test.ts',
   'test/native/memory.test.ts',
   'test/registry/fetch.test.ts',
   'test/transport/proc-drops.test.ts',

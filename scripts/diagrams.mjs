@@ -51,6 +51,7 @@ const STYLE =
 const graphs = {
   parts,
   zones,
+  choosing,
   architecture,
   'member-states': memberStates,
   'ring-probe': ringProbe,
@@ -262,6 +263,31 @@ function zones() {
     [1, 2].map((n) => `"${zone}-${n + 1}" -> "${names[(i + 1) % 3]}-${n}" [dir=both, color="#b3431b", penwidth=1.4]`),
   );
   return `digraph { ${STYLE} layout=fdp; K=0.45; node [margin="0.12,0.05", fontsize=11]; label="Members find failures inside their zone. The three oldest of each zone (dark) tell the other zones."; ${[...parts, ...lines].join('; ')} }`;
+}
+
+/** Where the keys A, B and C live with each feature. */
+function choosing() {
+  const group = (name, title, lines) =>
+    `subgraph cluster_${name} { label=<${title}>; labelloc=t; style="rounded,filled"; fillcolor="#f6f9fc"; color="#b9c7d6"; fontsize=12; ${lines.join('; ')} }`;
+  const processes = (name, texts) =>
+    texts.map((text, i) => `${name}${i} [label=<process ${i + 1}<br/><b>${text}</b>>, margin="0.14,0.1"]`);
+  const groups = [
+    group('map', '<b>map</b><br/>each process has all keys', [
+      ...processes('m', ['A B C', 'A B C', 'A B C']),
+      'edge [dir=both]; m0 -> m1 [label=" gossip "]; m0 -> m2; m1 -> m2 [constraint=false]',
+    ]),
+    group('actors', '<b>shards and actors</b><br/>each key has one owner', [
+      ...processes('a', ['A', 'B', 'C']),
+      'a0 -> a1 [label=" call for B "]; a0 -> a2 [label=" call for C "]',
+      'store [shape=cylinder, style=filled, label="store (actors only)", fillcolor="#fdeee0", color="#b3431b"]',
+      'edge [style=dashed]; a1 -> store [label=" commit "]; a2 -> store',
+    ]),
+    group('singleton', '<b>singleton</b><br/>one process has the job', [
+      ...processes('s', ['runs it', 'stands by', 'stands by']),
+      'edge [style=dashed]; s0 -> s1 [label=" failover "]; s0 -> s2 [style=invis]',
+    ]),
+  ];
+  return `digraph { ${STYLE} ${groups.join('; ')} }`;
 }
 
 /**

@@ -19,27 +19,55 @@ export function headlineFigures(page: string): string[] {
     return row.split(' | ').map((cell) => cell.replace(/ \/ .*/, ''));
   };
   const ms = (cell = ''): string => cell.replace(/^[\d,.]+/, '$& ms').replace(/\(overloaded.*/, '(overloaded)');
+  const memberlist = (cell = ''): string => `memberlist: ${cell}`;
   const silent = (killed: string): string[] => {
-    const [hearsay, , memberlist] = cells('detection', killed);
-    return [`silent failure of ${killed} load test nodes, p99`, ms(hearsay), ms(memberlist)];
+    const [ours, , theirs] = cells('detection', killed);
+    return [
+      `silent failure of ${killed} load test nodes, p99`,
+      ms(ours),
+      theirs === 'not run' ? '' : memberlist(ms(theirs)),
+    ];
   };
   const idle = (label: string): string => ms(cells('idle', label)[0]);
   const traffic = find('detection', /([\d,]+) bytes of UDP payload.* ([\d,]+) bytes/).map((bytes) => `${bytes} B`);
-  const [calls = ''] = cells('calls', 'an actor in memory, encrypted');
+  const memory = cells('program', 'memory for these members');
+  /** Of "45,800/s, 40.8 µs; 5,270 µs": the rate, and the round trip. */
+  const rate = (cell = ''): string => cell.replace(/, .*/, '');
+  const roundTrip = (cell = ''): string => `${(Number(cell.replace(/.*; |\D/g, '')) / 1000).toFixed(1)} ms`;
+  const pubsub = (label: string, processes: number, figure: (cell?: string) => string): string[] => {
+    const [ours, redis] = cells('pubsub', `${processes} processes, 100 B`);
+    return [`pub/sub among ${processes} processes, ${label}`, figure(ours), `Redis: ${figure(redis)}`];
+  };
+  const calls = (label: string): string => rate(cells('calls', label)[0]);
   const rows = [
-    ['crash of 1 of 5 processes, until all know', ms(cells('failures', 'a crash (`SIGKILL`)')[0]), 'as if silent'],
+    [
+      'crash of 1 of 5 processes, until all know',
+      ms(cells('failures', 'a crash (`SIGKILL`)')[0]),
+      memberlist('as if silent'),
+    ],
     ...['1 of 5', '1 of 1,000', '1 of 10,000', '100 of 10,000'].map(silent),
-    ['idle CPU time per second, membership only', idle('hearsay'), idle('memberlist')],
+    ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
     [
       'idle CPU time per second, with a registry, shards and a quorum',
       idle('with a registry, shards and a quorum'),
-      'n/a',
+      '',
     ],
-    ['idle traffic per second, 1 of 100 load test nodes', ...traffic],
-    ['memory for a list of 10,000 members', ...cells('program', 'memory for these members').slice(0, 2)],
-    ['calls of an actor in another process, 64 in flight', calls.replace(/, .*/, ''), 'n/a'],
+    ['idle traffic per second, 1 of 100 load test nodes', traffic[0], memberlist(traffic[1])],
+    ['memory for a list of 10,000 members', memory[0], memberlist(memory[1])],
+    pubsub('messages of 100 B in bursts', 3, rate),
+    pubsub('messages of 100 B in bursts', 12, rate),
+    pubsub('round trip of a single message', 3, roundTrip),
+    [
+      'calls of an actor in another process, 64 in flight',
+      calls('an actor in memory, encrypted'),
+      `HTTP with undici: ${calls('undici to `node:http`, keep-alive, not encrypted')}`,
+    ],
   ];
-  return ['| on two cores | hearsay | memberlist |', '|---|--:|--:|', ...rows.map((row) => `| ${row.join(' | ')} |`)];
+  return [
+    '| on two cores | hearsay | compared with |',
+    '|---|--:|---|',
+    ...rows.map((row) => `| ${row.join(' | ')} |`),
+  ];
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,5 +1,5 @@
 // A chat server. Each room is an actor, a topic carries new lines to all servers, and clients find the servers
-// in the registry. docs/start.md walks through it.
+// in the registry. README.md walks through it.
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { Cluster } from 'hearsay';

@@ -41,7 +41,7 @@ function brokenLinks(path: string, page: string): string[] {
 test('every link of the manual and the reference leads to an existing file and heading', () => {
   const pages = filesIn('docs', /\.md$/);
   expect(pages.length).toBeGreaterThan(20);
-  const all = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...pages];
+  const all = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'examples/chat/README.md', ...pages];
   expect(all.flatMap((path) => brokenLinks(path, readText(path)))).toEqual([]);
 });
 

@@ -1,30 +1,13 @@
 // The modules of docs/recipes.md that need no other package, as printed, against the built package.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { memoryStore } from 'hearsay/actors';
 import { Simulation } from 'hearsay/sim';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { ROOT, readText, repoPath } from '../helpers/files.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { recipeLoader } from './recipe-loader.ts';
 
-const page = readText('docs/recipes.md');
-// Inside the repository, where `hearsay` resolves to dist/.
-mkdirSync(repoPath('out'), { recursive: true });
-const folder = mkdtempSync(join(ROOT, 'out', 'recipes-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const load = recipeLoader();
 
-let loads = 0;
-/** Evaluates a recipe anew. A member that it starts stays out of every other cluster on this machine. */
-function load(name: string) {
-  const code = page.split(`\`\`\`ts\n// ${name}\n`)[1]?.split('```')[0] ?? '';
-  const file = join(folder, `${loads++}-${name}`);
-  writeFileSync(file, code.replace("seeds: ['127.0.0.1']", "bind: '127.0.0.1:0'"));
-  return import(file);
-}
-
-/** Three members, with `Date` and `setTimeout` in virtual time. */
 function simulate() {
-  vi.useFakeTimers({ toFake: ['Date', 'setTimeout'], now: 1_800_000_000_000 });
-  const sim = new Simulation({ seed: 1, tick: (ms) => vi.advanceTimersByTime(ms) });
+  const sim = new Simulation({ seed: 1 });
   const names = sim.addNodes(3).map(({ name }) => name);
   sim.joinAll();
   return { sim, clusters: names.map((name) => sim.cluster(name)) };
@@ -41,16 +24,6 @@ test('the rate limit counts the requests of all members, per key and window', as
   expect(await limiters[0]('bob')).toBe(true);
   await sim.runAsync(5000);
   expect(await limiters[0]('ada')).toBe(true);
-});
-
-test('the rate limit holds for all keys 2.5 s after a machine has died', async () => {
-  const { rateLimiter } = await load('limit.ts');
-  const { sim, clusters } = simulate();
-  const [isAllowed] = clusters.map((cluster) => rateLimiter(cluster, 0, 60_000));
-  await sim.runAsync(3000);
-  sim.crash('n2');
-  await sim.runAsync(2500);
-  expect(await Promise.all(Array.from({ length: 60 }, (_, i) => isAllowed(`k${i}`)))).not.toContain(true);
 });
 
 test('presence follows connections, a partition and a crash', async () => {

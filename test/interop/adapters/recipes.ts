@@ -121,10 +121,17 @@ export function describeRecipes(project: Project): void {
     });
 
     it('on Node 20, 22 and 24: cache.ts drops a key that another process invalidates', async () => {
-      const caches = onEachNode(['cache.js']);
-      await until(caches, 'caches 1 user');
-      await until([start(0, ['cache.js', 'user/17'])], 'members were told');
-      await until(caches, 'dropped user/17');
+      const caches = project.nodes.map((node) => project.remote(node, { SEED: seed.self.address }));
+      for (const [i, cache] of caches.entries()) {
+        await cache.call(async (state, name) => {
+          await state.join(name);
+          state.cache = new Map([['user/17', 'Ada']]);
+          state.invalidate = (await state.load('./cache.js')).invalidator(state.cluster, state.cache);
+        }, `cache-${i}`);
+      }
+      await caches.at(-1)?.call((state) => state.invalidate('user/17'));
+      const sizes = () => Promise.all(caches.map((cache) => cache.call((state) => state.cache.size)));
+      await expect.poll(sizes, POLL).toEqual([0, 0, 0]);
     });
   });
 }

@@ -1,0 +1,234 @@
+// What docs/recipes.md says about each recipe under a deploy, kill -9, a pause and a dead machine, in the simulator.
+// `make interop ARGS=adapters` has the HTTP, gRPC and Socket.IO sockets, which the simulator lacks.
+import { memoryStore } from 'hearsay/actors';
+import { Simulation } from 'hearsay/sim';
+import { createAdapter } from 'hearsay/socket.io';
+import { describe, expect, test, vi } from 'vitest';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { recipeLoader } from './recipe-loader.ts';
+
+const load = recipeLoader();
+const FAULTS = ['a deploy', 'kill -9', 'a pause', 'a dead machine'];
+const SEEDS = sweep([1], [1, 2, 3]);
+const PAUSE_MS = 8000;
+const STEP_MS = 100;
+
+/**
+ * Three processes run `open()`. Then the fault hits `victim()`, or a deploy replaces all three. From shortly before the
+ * fault until well after it, `step(running, ms)` gets what `open()` returned for each process that runs, by name,
+ * and the time since the fault.
+ */
+async function play(fault: string, options: object, open, step, victim = () => 'n0') {
+  const sim = new Simulation({ history: 0, ...options });
+  const running = new Map();
+  const start = async (name: string) => running.set(name, await open(sim.cluster(name), sim));
+  const names = sim.addNodes(3).map(({ name }) => name);
+  sim.joinAll();
+  for (const name of names) await start(name);
+  await sim.runAsync(5000);
+  const faultMs = sim.nowMs + 1000;
+  const runUntil = async (isDone: () => boolean) => {
+    while (!isDone()) {
+      step(running, Math.round(sim.nowMs - faultMs));
+      await sim.runAsync(STEP_MS);
+    }
+  };
+  const runFor = (ms: number, endMs = sim.nowMs + ms) => runUntil(() => sim.nowMs >= endMs);
+  const during = async (promise: Promise<unknown>) => {
+    let isDone = false;
+    await Promise.all([promise.finally(() => (isDone = true)), runUntil(() => isDone)]);
+  };
+  await runFor(1000);
+  const failed = victim();
+  const opened = running.get(failed);
+  if (fault === 'a deploy') {
+    for (const name of names) {
+      sim.addNode(`new-${name}`);
+      await during(sim.cluster(`new-${name}`).join([name]));
+      await during(start(`new-${name}`));
+      const close = [() => running.get(name)?.close?.(), () => running.delete(name)];
+      await during(sim.cluster(name).shutdown({ close }));
+    }
+  } else if (fault === 'a pause') {
+    running.delete(failed);
+    sim.pause(failed, PAUSE_MS);
+    await runFor(PAUSE_MS);
+    running.set(failed, opened);
+  } else {
+    running.delete(failed);
+    sim.crash(failed, { closeSockets: fault === 'kill -9' });
+  }
+  await runFor(6000);
+  await sim.runAsync(2000);
+  return running;
+}
+
+const last = (times: number[]): number => Math.max(-Infinity, ...times);
+const oldest = (running: Map<string, unknown>) => [...running.values()][0];
+/** The time within which the others notice the fault, ms. */
+const noticeMs = (fault: string): number => (fault === 'kill -9' ? 200 : 1000);
+
+describe.each(FAULTS)('under %s', SWEEP, (fault) => {
+  test.each(SEEDS)('callers stop picking an instance that does not serve (seed %i)', async (seed) => {
+    const wrong = [];
+    let picked = [];
+    const running = await play(
+      fault,
+      { seed },
+      async (cluster) => {
+        await cluster.registry().register({ name: 'web', port: 80 });
+        return cluster.registry();
+      },
+      (running, ms) => {
+        picked = oldest(running).instances('web');
+        if (picked.some(({ member }) => !running.has(member) && !member.startsWith('new-'))) wrong.push(ms);
+      },
+    );
+    expect(last(wrong)).toBeLessThan(fault === 'a deploy' ? -1000 : noticeMs(fault));
+    expect(picked.map(({ member }) => member).sort()).toEqual([...running.keys()].sort());
+  });
+
+  test.each(SEEDS)('Socket.IO servers get all events in order, or warn (seed %i)', async (seed) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'performance'] });
+    const servers = new Map();
+    const running = await play(
+      fault,
+      { seed, tick: (ms) => vi.advanceTimersByTime(ms), tickMs: 10 },
+      (cluster) => {
+        const server = { sent: 0, received: new Map(), warnings: [] };
+        const receive = ([from, number]) => server.received.set(from, [...(server.received.get(from) ?? []), number]);
+        // A stand-in for Socket.IO's namespace.
+        const namespace = { name: '/', server: { opts: {} }, _onServerSideEmit: receive };
+        servers.set(cluster.name, server);
+        return createAdapter(cluster, { logger: { warn: ({ code }) => server.warnings.push(code) } })(namespace);
+      },
+      (running) => {
+        for (const [name, adapter] of running) adapter.serverSideEmit([name, servers.get(name).sent++]);
+      },
+    );
+    for (const name of running.keys()) {
+      const { received, warnings } = servers.get(name);
+      const wasPaused = name === 'n0';
+      expect(warnings).toEqual(wasPaused ? ['HEARSAY_SOCKET_IO'] : []);
+      for (const from of [...running.keys()].filter((other) => other !== name)) {
+        const numbers = received.get(from);
+        expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
+        expect(numbers.at(-1)).toBe(servers.get(from).sent - 1);
+        expect(numbers.at(-1) - numbers[0] + 1 > numbers.length).toBe(wasPaused);
+      }
+    }
+  });
+
+  test.each(SEEDS)('only a cache that was paused keeps an invalidated key, briefly (seed %i)', async (seed) => {
+    const { invalidator } = await load('cache.ts');
+    const invalidated = [];
+    const stale = [];
+    let [count, slowestMs] = [0, 0];
+    await play(
+      fault,
+      { seed },
+      (cluster, sim) => {
+        const cache = new Set(Array.from({ length: 500 }, (_, i) => `k${count + i}`));
+        return { cache, sim, invalidate: invalidator(cluster, cache) };
+      },
+      (running, ms) => {
+        for (const [name, { cache }] of running)
+          if (invalidated.some((key) => cache.has(key))) stale.push({ name, ms });
+        const { sim, invalidate } = [...running].findLast(([name]) => name !== 'n0')[1];
+        const [key, beganMs] = [`k${count++}`, sim.nowMs];
+        void invalidate(key).then(() => {
+          invalidated.push(key);
+          slowestMs = Math.max(slowestMs, sim.nowMs - beganMs);
+        });
+      },
+    );
+    expect(invalidated).toHaveLength(count);
+    expect(slowestMs).toBeLessThan(1500);
+    expect(stale.filter(({ name, ms }) => name !== 'n0' || ms < PAUSE_MS || ms > PAUSE_MS + 1500)).toEqual([]);
+  });
+
+  test.each(SEEDS)('the rate limit lets only the keys of a failed process through (seed %i)', async (seed) => {
+    const { rateLimiter } = await load('limit.ts');
+    const keys = Array.from({ length: 12 }, (_, i) => `k${i}`);
+    const allowed = [];
+    await play(
+      fault,
+      { seed },
+      (cluster) => rateLimiter(cluster, 1, 600_000),
+      (running, ms) => {
+        const isAllowed = [...running].findLast(([name]) => name !== 'n0')[1];
+        for (const key of keys) void isAllowed(key).then((yes) => yes && ms >= -500 && allowed.push({ key, ms }));
+      },
+    );
+    const affected = new Set(allowed.map(({ key }) => key)).size;
+    if (fault === 'a deploy') return expect(allowed).toEqual([]);
+    expect(affected).toBeGreaterThan(0);
+    expect(affected).toBeLessThan(keys.length);
+    expect(last(allowed.map(({ ms }) => ms))).toBeLessThan(noticeMs(fault) + (fault === 'kill -9' ? 0 : 1000));
+  });
+
+  test.each(SEEDS)('presence lists the users of the processes that run (seed %i)', async (seed) => {
+    const { presence } = await load('presence.ts');
+    const wrongSince = new Map();
+    let longestMs = 0;
+    await play(
+      fault,
+      { seed },
+      (cluster) => {
+        const users = presence(cluster);
+        users.connect('1', cluster.name);
+        return users;
+      },
+      (running, ms) => {
+        for (const [name, users] of running) {
+          const isRight = [...users.online()].sort().join() === [...running.keys()].sort().join();
+          if (isRight) wrongSince.delete(name);
+          else if (!wrongSince.has(name)) wrongSince.set(name, ms);
+          longestMs = Math.max(longestMs, ms - (wrongSince.get(name) ?? ms));
+        }
+      },
+    );
+    expect(longestMs).toBeLessThan(fault === 'kill -9' ? 200 : 1500);
+  });
+
+  test.each(SEEDS)('every process ends up with all feature flags (seed %i)', async (seed) => {
+    const { featureFlags } = await load('flags.ts');
+    const written = [];
+    const missing = [];
+    await play(
+      fault,
+      { seed },
+      (cluster) => featureFlags(cluster),
+      (running, ms) => {
+        const known = written.filter((flag) => flag.ms < ms - 1000);
+        for (const [name, flags] of running) if (known.some(({ key }) => !flags.isOn(key))) missing.push({ name, ms });
+        // The process that is about to fail writes too, except in its last 200 ms.
+        if (ms >= -200 && ms < 0) return;
+        written.push({ key: `f${written.length}`, ms });
+        oldest(running).set(written.at(-1).key, true);
+      },
+    );
+    expect(missing.filter(({ name, ms }) => name !== 'n0' || ms < PAUSE_MS || ms > PAUSE_MS + 1000)).toEqual([]);
+  });
+
+  test.each(SEEDS)('cron runs each period once, or reports it as missed (seed %i)', async (seed) => {
+    const { cron } = await load('cron.ts');
+    const store = memoryStore();
+    const runs = [];
+    await play(
+      fault,
+      { seed },
+      (cluster, sim) =>
+        cron(cluster, store, 'report', 1000, (missed: number) =>
+          runs.push({ host: cluster.name, missed, at: sim.node(cluster.name).wallMs(sim.nowMs) }),
+        ),
+      () => {},
+      () => runs.at(-1).host,
+    );
+    const periods = runs.map(({ at }) => Math.floor(at / 1000));
+    const latestMs = last(runs.map(({ missed, at }) => missed * 1000 + (at % 1000)));
+    expect(new Set(runs.map(({ host }) => host)).size).toBeGreaterThan(1);
+    expect(runs.slice(1).map(({ missed }, i) => periods[i + 1] - missed - 1)).toEqual(periods.slice(0, -1));
+    expect(latestMs).toBeLessThan(/pause|machine/.test(fault) ? 2500 : 500);
+  });
+});
