@@ -2,7 +2,7 @@
 // virtual time.
 import { expect, it } from 'vitest';
 import { type Coordinate, distance } from '../../src/layers/coordinates/vivaldi.ts';
-import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+import { nextEvent, startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
 
 it('pingAt() reaches a node of another cluster, but only by its own name', async () => {
   const [a, b] = [await startNode('a'), await startNode('b')];
@@ -17,10 +17,13 @@ it('a cluster tells an operator whether all agree, who answers, how news spreads
   const { answered, missing } = await a.admin.reachability();
   expect([[...answered.keys()].sort(), missing]).toEqual([['b', 'c'], []]);
   expect([...(await a.admin.roundTrips()).keys()].sort()).toEqual(['b', 'c']);
-  const coordinates = await a.admin.coordinates();
-  expect([...coordinates.keys()].sort()).toEqual(['a', 'b', 'c']);
-  const [one, two] = [coordinates.get('a'), coordinates.get('b')] as [Coordinate, Coordinate];
-  expect(1000 * distance(one, two)).toBe(await a.rtt('b'));
+  expect([...(await a.admin.coordinates()).keys()].sort()).toEqual(['a', 'b', 'c']);
+  // A probe may move the coordinates between the two calls.
+  const difference = async () => {
+    const coordinates = await a.admin.coordinates();
+    return 1000 * distance(coordinates.get('a') as Coordinate, coordinates.get('b') as Coordinate) - (await a.rtt('b'));
+  };
+  await expect.poll(difference, { timeout: TIMEOUT_MS }).toBe(0);
 
   const rumor = await a.admin.rumor();
   await expect.poll(async () => [...(await a.admin.spread(rumor)).arrivals.keys()].sort()).toEqual(['a', 'b', 'c']);
