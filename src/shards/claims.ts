@@ -108,7 +108,7 @@ export class Claims {
     const { clock, hosts } = this.#context;
     const { presence } = this.#port;
     const copies = this.#copies;
-    presence.witness(generation);
+    presence.observe(generation);
     // A takeover that is almost due here is awaited too, which is quicker than another survey.
     const { untilMs } = this.takeover;
     const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();

@@ -44,7 +44,7 @@ class Batch {
 }
 
 /** The time between one `gain` and its `lose`. */
-interface Tenure {
+interface Activation {
   readonly abort: AbortController;
   value: unknown;
   /** New calls join this one. */
@@ -62,7 +62,7 @@ export class Copy {
   phase: ShardPhase = 'packed';
   /** Only while it is not open. */
   state: Uint8Array | undefined;
-  tenure: Tenure | undefined;
+  activation: Activation | undefined;
   /** Another host may serve the shard, so the copy is in doubt, or will be when it is closed. */
   isSuspended = false;
   /** For a copy in doubt: the host at which a survey has found another. */
@@ -98,7 +98,7 @@ export class Copy {
   /** True when a call of this priority may run. */
   admits(priority: number | undefined): boolean {
     if (this.isSuspended) return false;
-    return this.phase === 'open' || (priority !== undefined && priority <= (this.tenure?.priority ?? -1));
+    return this.phase === 'open' || (priority !== undefined && priority <= (this.activation?.priority ?? -1));
   }
 }
 
@@ -166,7 +166,7 @@ export class Copies {
     if (!this.has(copy)) return;
     this.#copies.delete(copy.id);
     this.#changed(copy.id);
-    copy.tenure?.abort.abort();
+    copy.activation?.abort.abort();
   }
 
   /** Removes a copy whose state goes nowhere. */
@@ -205,13 +205,13 @@ export class Copies {
     if (copy.isSuspended) return;
     copy.isSuspended = true;
     if (copy.phase === 'packed') copy.phase = 'doubt';
-    copy.tenure?.abort.abort();
+    copy.activation?.abort.abort();
     this.onChange(copy.id);
   }
 
   /** The copy has met another, which may have taken its fencing token. */
-  distrust({ phase, tenure }: Copy): void {
-    if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(tenure?.value);
+  distrust({ phase, activation }: Copy): void {
+    if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
 
   /** Keeps a copy from being offered for a while. */
@@ -238,9 +238,15 @@ export class Copies {
   async open(copy: Copy): Promise<boolean> {
     const { gain, lose, isJob } = this.#callbacks;
     const abort = new AbortController();
-    const tenure: Tenure = { abort, value: undefined, batch: new Batch(), hasAnswered: false, priority: undefined };
+    const activation: Activation = {
+      abort,
+      value: undefined,
+      batch: new Batch(),
+      hasAnswered: false,
+      priority: undefined,
+    };
     const abandon = (): void => {
-      if (copy.tenure !== tenure || !this.has(copy)) return;
+      if (copy.activation !== activation || !this.has(copy)) return;
       this.abandoned.add(copy.id);
       this.#context.after(RETRY_MS, () => {
         this.abandoned.delete(copy.id);
@@ -250,18 +256,18 @@ export class Copies {
       this.remove(copy);
     };
     copy.phase = 'opening';
-    copy.tenure = tenure;
+    copy.activation = activation;
     // Actors hold their calls instead, and run nothing in the background.
     if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
       const token = fencingToken(copy.epoch);
       gained = gain({ id: copy.id, state: copy.state?.slice(), signal: abort.signal, abandon, token });
-      if (isJob) tenure.value = this.#watch(copy, gained, abort.signal, abandon);
-      else tenure.value = await this.#within(CALLBACK_MS, gained);
+      if (isJob) activation.value = this.#watch(copy, gained, abort.signal, abandon);
+      else activation.value = await this.#within(CALLBACK_MS, gained);
     } catch (error) {
       copy.phase = 'packed';
-      copy.tenure = undefined;
+      copy.activation = undefined;
       abort.abort();
       if (!copy.isSuspended) this.failures++;
       if (this.has(copy)) this.#fault(copy, 'gain', error);
@@ -284,34 +290,34 @@ export class Copies {
    * recognized, so the shard stays open until they have ended. Then it admits only nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {
-    const tenure = copy.tenure as Tenure;
-    const untracked = tenure.batch;
+    const activation = copy.activation as Activation;
+    const untracked = activation.batch;
     if (untracked.running > 0) {
-      tenure.priority = this.#context.clock.wallMs();
-      tenure.batch = new Batch();
+      activation.priority = this.#context.clock.wallMs();
+      activation.batch = new Batch();
       await this.#idle(copy, untracked);
     }
     copy.phase = 'closing';
-    await this.#idle(copy, tenure.batch);
-    tenure.priority = undefined;
+    await this.#idle(copy, activation.batch);
+    activation.priority = undefined;
   }
 
   /** Admits no more calls, waits for the running ones and calls `lose`. Then the copy is packed. */
   async close(copy: Copy): Promise<void> {
-    const tenure = copy.tenure as Tenure;
+    const activation = copy.activation as Activation;
     copy.phase = 'closing';
-    await this.#idle(copy, tenure.batch);
-    tenure.abort.abort();
+    await this.#idle(copy, activation.batch);
+    activation.abort.abort();
     if (!this.has(copy)) return;
     try {
       const { lose, isJob } = this.#callbacks;
-      copy.state = bytesIn(await this.#within(CALLBACK_MS, isJob ? tenure.value : lose?.(tenure.value)));
+      copy.state = bytesIn(await this.#within(CALLBACK_MS, isJob ? activation.value : lose?.(activation.value)));
     } catch (error) {
       this.#fault(copy, this.#callbacks.isJob ? 'the job' : 'lose', error);
       if (this.has(copy)) this.loseState(copy);
     }
     copy.phase = 'packed';
-    copy.tenure = undefined;
+    copy.activation = undefined;
   }
 
   /** Calls `merge`. Resolves with undefined when there is none, or it has failed. */
@@ -332,9 +338,10 @@ export class Copies {
   /** Runs a call that the copy admits. */
   answer(copy: Copy, from: string, call: ParsedCall, reply: (result: Uint8Array) => void): void {
     const inherited = call.priority;
-    const tenure = copy.tenure as Tenure;
-    const { batch } = tenure;
-    const priority = inherited === undefined ? tenure.priority : Math.min(inherited, tenure.priority ?? inherited);
+    const activation = copy.activation as Activation;
+    const { batch } = activation;
+    const priority =
+      inherited === undefined ? activation.priority : Math.min(inherited, activation.priority ?? inherited);
     const end = (result: Uint8Array): void => {
       const hasRun = result[0] !== RESULT.moved;
       if (hasRun) this.#context.counters.answered++;
@@ -342,8 +349,8 @@ export class Copies {
       if (--batch.running === 0) batch.onIdle?.();
     };
     batch.running++;
-    if (!tenure.hasAnswered) copy.lineage = extend(copy.lineage, [copy.epoch]);
-    tenure.hasAnswered = true;
+    if (!activation.hasAnswered) copy.lineage = extend(copy.lineage, [copy.epoch]);
+    activation.hasAnswered = true;
     const fail = (error: unknown): void => {
       this.#fault(copy, 'answer', error, this.#callbacks[ACTOR_HOOKS]?.describe(call.key, call.data as string));
       if (call.acceptsThrown) end(encodeResult(RESULT.thrown, encodeThrown(error)));
@@ -353,8 +360,8 @@ export class Copies {
     try {
       const answer =
         priority === undefined
-          ? this.#run(tenure, from, call)
-          : this.#context.port.nesting.track(priority, () => this.#run(tenure, from, call));
+          ? this.#run(activation, from, call)
+          : this.#context.port.nesting.track(priority, () => this.#run(activation, from, call));
       result = isThenable(answer) ? Promise.resolve(answer).then(resultOf) : resultOf(answer);
     } catch (error) {
       fail(error);
@@ -364,7 +371,7 @@ export class Copies {
     else void result.then(end, fail);
   }
 
-  #run({ value }: Tenure, from: string, { key, data: given, headers }: ParsedCall): unknown {
+  #run({ value }: Activation, from: string, { key, data: given, headers }: ParsedCall): unknown {
     // It is bytes unless the host has ACTOR_HOOKS.
     const data = given as Uint8Array;
     const { name, port } = this.#context;
@@ -377,7 +384,7 @@ export class Copies {
 
   /** A simulated process has crashed, and its callbacks live on. */
   abortAll(): void {
-    for (const { tenure } of this.all()) tenure?.abort.abort();
+    for (const { activation } of this.all()) activation?.abort.abort();
   }
 
   /** The cluster has stopped. */
@@ -388,7 +395,7 @@ export class Copies {
 
   async #idle(copy: Copy, batch: Batch): Promise<void> {
     if (batch.running === 0 || batch.isCutOff) return;
-    this.#callbacks[ACTOR_HOOKS]?.release(copy.tenure?.value);
+    this.#callbacks[ACTOR_HOOKS]?.release(copy.activation?.value);
     const idle = new Promise<void>((resolve) => {
       batch.onIdle = resolve;
     });

@@ -134,7 +134,7 @@ export class Handoffs {
       await copies.finishCalls(copy).then(cancel);
     }
     const beganMs = context.clock.now();
-    if (copy.tenure) await copies.close(copy);
+    if (copy.activation) await copies.close(copy);
     const isAccepted = copies.has(copy) && this.#checkSize(copy) && (await this.#deliver(copy, receiver, wasPacked));
     copy.rival = undefined;
     receiver.onEnd(isAccepted);

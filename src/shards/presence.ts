@@ -36,7 +36,7 @@ export class Presence {
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
   /** The highest generation whose claim has taken this host into account. */
-  #witnessed = 0;
+  #observed = 0;
   #isConfirmed = true;
   #hold: { readonly waiting: (() => void)[]; readonly cancel: () => void } | undefined;
 
@@ -64,21 +64,21 @@ export class Presence {
 
   /** Another host has named its generation. */
   learn(generation: number): void {
-    if (this.isConfirmed || this.lapses === 0) this.witness(generation);
+    if (this.isConfirmed || this.lapses === 0) this.observe(generation);
     else this.generation = Math.max(this.generation, generation);
   }
 
   /** A claim that has surveyed this host uses this generation. */
-  witness(generation: number): void {
+  observe(generation: number): void {
     this.generation = Math.max(this.generation, generation);
-    this.#witnessed = Math.max(this.#witnessed, generation);
+    this.#observed = Math.max(this.#observed, generation);
   }
 
   /** The generation for a claim of this host. */
   nextGeneration(): number {
     const { clock, port } = this.#context;
     const round = Math.max(roundOf(this.generation) + 1, Math.floor(clock.wallMs() / GENERATION_MS));
-    this.witness(round * GENERATION_STEP + (hashOf(`${port.node}/${port.bootId}`) % GENERATION_STEP));
+    this.observe(round * GENERATION_STEP + (hashOf(`${port.node}/${port.bootId}`) % GENERATION_STEP));
     return this.generation;
   }
 
@@ -117,7 +117,7 @@ export class Presence {
 
   #confirm(hasMissed: boolean): void {
     this.#isConfirmed = true;
-    this.#witnessed = this.generation;
+    this.#observed = this.generation;
     if (this.#hold) this.endHold(hasMissed);
     else this.#onDecided(false);
   }
@@ -135,10 +135,10 @@ export class Presence {
         const generation = reply?.generation ?? 0;
         // A host that has listed this one all the time has taken part in no claim without it.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
-        if (isUnchanged && reply.isServing) this.witness(generation);
+        if (isUnchanged && reply.isServing) this.observe(generation);
         else this.learn(generation);
-        if (generation !== this.#witnessed) {
-          if (roundOf(generation) >= roundOf(this.#witnessed)) resolve(true);
+        if (generation !== this.#observed) {
+          if (roundOf(generation) >= roundOf(this.#observed)) resolve(true);
           // Any two quorums share a host. Without one, the word of a host that was not away itself counts.
         } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
         return reply;

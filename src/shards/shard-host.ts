@@ -241,9 +241,9 @@ export class ShardHost {
    * It answers no more calls, because these would conflict. With a store they cannot, so it does answer while its
    * handoff waits for running calls, which may call it.
    */
-  #isStandIn({ id, creation, isStaying, tenure }: Copy): boolean {
+  #isStandIn({ id, creation, isStaying, activation }: Copy): boolean {
     const { view } = this.#context.hosts;
-    if (this.#store && tenure?.priority !== undefined) return false;
+    if (this.#store && activation?.priority !== undefined) return false;
     const target = creation && creation.view !== view && !isStaying ? view.target(id) : undefined;
     if (!creation || !target || creation.view.host(target.name)) return false;
     return target.since < creation.at && this.#handoffs.isGood(target.name);
