@@ -4,7 +4,7 @@ import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
 import type { AnyCommand, Command } from './command.ts';
 
 /** Argument of the command `send`. */
-export interface MapMail {
+export interface MapUnicast {
   /** '' for a note to this layer. */
   readonly to: string;
   readonly data: Uint8Array;
@@ -15,7 +15,7 @@ export interface MapMail {
 
 export interface MapsCommands {
   open: { args: undefined; answer: undefined };
-  send: { args: MapMail; answer: undefined };
+  send: { args: MapUnicast; answer: undefined };
 }
 
 /**

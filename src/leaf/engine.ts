@@ -4,11 +4,11 @@ import {
   FRAME,
   LEAF_MESSAGE,
   type LeafMessage,
-  MAIL_IDS_MAX,
   OUTCOME,
   parseFrame,
   parseLeafMessage,
   REFUSED,
+  UNICAST_IDS_MAX,
   words,
 } from '../layers/leaves/message.ts';
 import { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
@@ -116,7 +116,7 @@ export class LeafEngine {
   readonly #timeout = new RetransmitTimeout();
   readonly #bootId: number;
   readonly #seen = new SeenSet(SEEN_MAX);
-  #mailIds: RecentIds | undefined;
+  #unicastIds: RecentIds | undefined;
   #links: CoreLink[] = [];
   readonly #requests = new Map<number, Request>();
   #lastRequest = 0;
@@ -442,8 +442,8 @@ export class LeafEngine {
       else this.stats.copies++;
     } else if (type === FRAME.message) {
       const from = fields.text();
-      this.#mailIds ??= new RecentIds(MAIL_IDS_MAX);
-      if (requestId === 0 || this.#mailIds.add(`${requestId} ${from}`))
+      this.#unicastIds ??= new RecentIds(UNICAST_IDS_MAX);
+      if (requestId === 0 || this.#unicastIds.add(`${requestId} ${from}`))
         this.#port.emit({ type: 'message', from, payload: fields.rest(), via: 'stream' });
     } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }

@@ -1,5 +1,5 @@
 import { ID_BYTES } from '../layers/broadcast/id.ts';
-import { Channel } from '../layers/leaves/channel.ts';
+import { LeafChannel } from '../layers/leaves/channel.ts';
 import {
   encodeLeafMessage,
   HEARTBEAT,
@@ -37,7 +37,7 @@ export class CoreLink {
   readonly session: number;
   /** The core member's boot id. */
   readonly core: number;
-  readonly channel: Channel;
+  readonly channel: LeafChannel;
   readonly #port: LinkPort;
   /** True for the one core member that sends us all broadcasts. */
   isEager = false;
@@ -60,7 +60,7 @@ export class CoreLink {
     this.#port = port;
     this.#position = welcome.word(0);
     this.#heartbeatMs = nowMs;
-    this.channel = new Channel(
+    this.channel = new LeafChannel(
       this.session,
       { send: (body) => port.send(address, body), take: (now, frame) => port.take(now, this, frame) },
       port.timeout,
@@ -89,7 +89,7 @@ export class CoreLink {
       HEARTBEAT.ids |
       (this.isEager ? HEARTBEAT.eager : 0) |
       (this.#heartbeats % PLACES_HEARTBEATS === 0 ? HEARTBEAT.places : 0);
-    this.#port.send(this.address, encodeLeafMessage(LEAF_MESSAGE.beat, this.session, [this.#position, flags]));
+    this.#port.send(this.address, encodeLeafMessage(LEAF_MESSAGE.heartbeat, this.session, [this.#position, flags]));
     if (this.#unanswered++ === 0) this.#askedMs = nowMs;
     this.#heartbeatMs = nowMs + this.#port.timeout.waitMs(REPEAT_MS);
     return true;

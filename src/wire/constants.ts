@@ -45,8 +45,8 @@ export const MESSAGE = {
 } as const;
 
 /**
- * hearsay's extension word: an unsigned integer under the map key "Hs", which memberlist ignores. It travels
- * in alive messages, node states, pings and acks. A member that sends it runs hearsay.
+ * hearsay's capability flags: an unsigned integer under the map key "Hs", which memberlist ignores. They travel
+ * in alive messages, node states, pings and acks. A member that sends them runs hearsay.
  */
 export const EXT = {
   /** Always set. Understands MESSAGE.rumor. */
@@ -72,7 +72,7 @@ export const EXT_KEY = 'Hs';
 
 /**
  * Map key of a member's layers: an unsigned integer in which bit n means "runs the layer with id n"
- * (docs/internals/wire.md §4). In alive messages and node states, always together with the extension word.
+ * (docs/internals/wire.md §4). In alive messages and node states, always together with the capability flags.
  */
 export const LAYERS_KEY = 'Hl';
 /**
@@ -104,7 +104,7 @@ export const MAPS_BIT = 0x0800;
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */
 export const DIGEST_KEY = 'Hd';
-/** What the accuser has observed. In a dead message these bits take the place of the extension word. */
+/** What the accuser has observed. In a dead message these bits take the place of the capability flags. */
 export const EVIDENCE = {
   /**
    * The member's host refuses connections. In an indirect ping it asks for that test, which a nack answers.

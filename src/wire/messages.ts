@@ -8,7 +8,7 @@ import { MsgpackWriter } from './msgpack.ts';
  * bytes, because they need not be UTF-8.
  *
  * A byte field that is null is written as nil, an empty one as an empty raw. Readers treat both alike;
- * memberlist sends nil for "none". `ext` is hearsay's extension word, and `layers` the set of layers that a
+ * memberlist sends nil for "none". `ext` is hearsay's capability flags, and `layers` the set of layers that a
  * member runs (docs/internals/wire.md §4). `startedMs` is when its process started. All three are written
  * only when they are not 0.
  */

@@ -16,7 +16,7 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  *   user state  length varint | bytes
  *
  * The other parts are flags. Integers are little-endian but for the length. An item is 64 bits: the upper half of
- * SipHash-2-4(key, name), and a state half that also covers profile, incarnation, status, extension word and salt. Dead
+ * SipHash-2-4(key, name), and a state half that also covers profile, incarnation, status, capability flags and salt. Dead
  * and left rows are not items. Step 2 carries the acceptor's key.
  */
 

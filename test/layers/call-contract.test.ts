@@ -59,7 +59,7 @@ const sendFromLeaf: Call = ({ sim, tablet }, [to], text) =>
 
 /** More calls than any table of open requests holds. */
 const FEW_CALLS = 5000;
-/** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and MAIL_IDS_MAX. */
+/** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and UNICAST_IDS_MAX. */
 const MANY_CALLS = 100_000;
 
 /** For the short form, in which only the two routes between single members fill their tables. */

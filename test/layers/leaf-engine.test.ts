@@ -107,9 +107,9 @@ describe('a leaf', () => {
     expect(stage.engine.isComplete).toBe(true);
   });
 
-  it('gives up a core member after five beats without an answer, and asks the others', () => {
+  it('gives up a core member after five heartbeats without an answer, and asks the others', () => {
     const stage = attachedToSeed(1, 2);
-    expect(stage.until(2000).filter((line) => line.endsWith('1'))).toEqual(['beat to 1']);
+    expect(stage.until(2000).filter((line) => line.endsWith('1'))).toEqual(['heartbeat to 1']);
     stage.until(4000);
     expect(stage.engine.cores).toEqual([at(1)]);
     expect(stage.until(4600)).toContain('hello to 2');
@@ -120,16 +120,16 @@ describe('a leaf', () => {
     expect(stage.awayMs).toBeLessThan(stage.nowMs + 2000);
   });
 
-  it('asks again for all broadcasts when an answer may belong to an earlier beat', () => {
+  it('asks again for all broadcasts when an answer may belong to an earlier heartbeat', () => {
     const stage = attachedToSeed(2, 3, 1);
     stage.until(10);
     stage.say(2, LEAF_MESSAGE.proof, 5, [8]);
     stage.say(2, LEAF_MESSAGE.welcome, 102, [0]);
-    expect(stage.until(10)).toContain('beat to 2');
+    expect(stage.until(10)).toContain('heartbeat to 2');
     stage.attach(3, 9, 2, 3, 1);
     expect(stage.engine.cores).toEqual([at(2), at(3)]);
     stage.say(2, LEAF_MESSAGE.pulse, 102, [0]);
-    expect(stage.until(10)).toEqual(['beat to 2']);
+    expect(stage.until(10)).toEqual(['heartbeat to 2']);
     stage.say(2, LEAF_MESSAGE.pulse, 102, [0]);
     expect(stage.until(2000)).toEqual([]);
   });
@@ -153,7 +153,7 @@ describe('a leaf', () => {
 
   it('waits longer for a core member whose answers take long', () => {
     const stage = attachedToSeed(1);
-    // Two beats and two answers: the first beat was not lost.
+    // Two heartbeats and two answers: the first heartbeat was not lost.
     stage.until(3000);
     stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
     stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { idOf } from '../../src/layers/broadcast/id.ts';
 import { ATTACHED_LEAVES_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
-import { Channel, FRAMES_MAX } from '../../src/layers/leaves/channel.ts';
+import { FRAMES_MAX, LeafChannel } from '../../src/layers/leaves/channel.ts';
 import {
   encodeFrame,
   encodeLeafMessage,
@@ -145,7 +145,7 @@ describe('a leaf', () => {
 describe('letters', () => {
   it('that never become whole take a limited room', () => {
     let taken = 0;
-    const channel = new Channel(1, { send: () => {}, take: () => taken++ }, new RetransmitTimeout(), 70_000);
+    const channel = new LeafChannel(1, { send: () => {}, take: () => taken++ }, new RetransmitTimeout(), 70_000);
     const part = (number: number, index: number, count: number, length: number): boolean => {
       const place = (index | (count << 16)) >>> 0;
       const body = encodeLeafMessage(LEAF_MESSAGE.part, 1, [number, place], new Uint8Array(length));
@@ -161,7 +161,7 @@ describe('letters', () => {
 
   it('are given up when nobody acknowledges them', () => {
     const outcomes: boolean[] = [];
-    const channel = new Channel(1, { send: () => {}, take: () => {} }, new RetransmitTimeout(), 70_000);
+    const channel = new LeafChannel(1, { send: () => {}, take: () => {} }, new RetransmitTimeout(), 70_000);
     for (let i = 0; i < FRAMES_MAX; i++)
       channel.post(0, encodeFrame(FRAME.find, i), (isThere) => outcomes.push(isThere));
     for (let now = 0; Number.isFinite(channel.dueMs); now = channel.dueMs) channel.tick(now);

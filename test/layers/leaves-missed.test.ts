@@ -34,8 +34,8 @@ class Core {
     this.#session = parseLeafMessage(last as unknown as Uint8Array)?.number ?? 0;
   }
 
-  beat(flags: number): void {
-    this.#send(encodeLeafMessage(LEAF_MESSAGE.beat, this.#session, [0, flags]));
+  heartbeat(flags: number): void {
+    this.#send(encodeLeafMessage(LEAF_MESSAGE.heartbeat, this.#session, [0, flags]));
   }
 
   #send(body: Uint8Array): void {
@@ -51,10 +51,10 @@ class Core {
 }
 
 describe('a core member', () => {
-  it('goes on sending broadcasts when an earlier beat arrives after the one that asked for them', () => {
+  it('goes on sending broadcasts when an earlier heartbeat arrives after the one that asked for them', () => {
     const core = new Core();
-    core.beat(HEARTBEAT.eager | HEARTBEAT.ids);
-    core.beat(HEARTBEAT.ids);
+    core.heartbeat(HEARTBEAT.eager | HEARTBEAT.ids);
+    core.heartbeat(HEARTBEAT.ids);
     expect(core.got(() => broadcast(core.sim, 'n0', 'to all'))).toEqual([LEAF_MESSAGE.part]);
   });
 });

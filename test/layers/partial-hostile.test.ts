@@ -79,9 +79,9 @@ describe('a member with a partial view', () => {
     expect(victim.view.known).toBe(0);
   });
 
-  it('drops a neighbour that was silent for three beats', () => {
+  it('drops a neighbour that was silent for three heartbeats', () => {
     for (let nowMs = heartbeatMs; nowMs <= 3 * heartbeatMs; nowMs += heartbeatMs) {
-      for (const friend of friends.slice(1)) victim.receive(nowMs, friend, { kind: 'beat' });
+      for (const friend of friends.slice(1)) victim.receive(nowMs, friend, { kind: 'heartbeat' });
       victim.tick(nowMs);
     }
     expect(victim.view.neighbours).toEqual(friends.slice(1));
@@ -91,14 +91,14 @@ describe('a member with a partial view', () => {
     const forged = { name: 'friend-0', address: { ip: new Uint8Array(4), port: 666 } };
     victim.receive(1, forged, { kind: 'part', isLeaving: true, others: [] });
     victim.receive(1, forged, { kind: 'prune' });
-    victim.receive(1, memberOf('victim'), { kind: 'beat' });
+    victim.receive(1, memberOf('victim'), { kind: 'heartbeat' });
     expect(refused).toBe(3);
     expect(victim.view.neighbours).toEqual(friends);
     expect(victim.tree.isEager(forged)).toBe(true);
   });
 
   it('tells a member that takes it for a neighbour by mistake', () => {
-    victim.receive(1, memberOf('stray'), { kind: 'beat' });
+    victim.receive(1, memberOf('stray'), { kind: 'heartbeat' });
     expect(sent).toEqual([{ to: 'stray', message: { kind: 'part', isLeaving: false, others: [] } }]);
   });
 

@@ -17,7 +17,7 @@ const MESSAGES: readonly PartialMessage[] = [
   { kind: 'part', isLeaving: true, others: [] },
   { kind: 'shuffle', steps: 2, others: [{ member: other, ageMs: 60_000 }] },
   { kind: 'exchange', others: [{ member: other, ageMs: 0 }] },
-  { kind: 'beat' },
+  { kind: 'heartbeat' },
   { kind: 'payload', ...announcement, origin: 'first', data: Uint8Array.of(1, 2, 3) },
   { kind: 'have', messages: [announcement, { ...announcement, hops: 0 }] },
   { kind: 'graft', id: announcement.id },

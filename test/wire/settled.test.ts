@@ -131,7 +131,7 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
     Object.entries(ENVELOPE).map(([name, kind]) => [`letter: ${name}`, encodeEnvelope(letter(kind))]),
   ),
   'leaf: hello': encodeLeafMessage(LEAF_MESSAGE.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
-  'leaf: beat': encodeLeafMessage(LEAF_MESSAGE.beat, 2 ** 40 + 1, [5, HEARTBEAT.eager | HEARTBEAT.ids]),
+  'leaf: beat': encodeLeafMessage(LEAF_MESSAGE.heartbeat, 2 ** 40 + 1, [5, HEARTBEAT.eager | HEARTBEAT.ids]),
   'leaf: letter': encodeFrame(FRAME.update, 0, words(6, 7), textField('a'), bytesOf('hello')),
   ...Object.fromEntries(
     mapMessages()

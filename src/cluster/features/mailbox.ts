@@ -7,7 +7,7 @@ import { Fifo } from '../../util/fifo.ts';
 /** Maximum number of messages that join the other events of a Cluster at a time. */
 const BATCH_MESSAGES = 128;
 
-interface Mail {
+interface WaitingMessage {
   readonly from: string;
   readonly address: Address;
   /** `hasTopic u8 | data` */
@@ -19,7 +19,7 @@ interface Mail {
 export class Mailbox {
   readonly #clock: Clock;
   readonly #push: (events: readonly GossipEvent[], taken: () => void) => void;
-  readonly #waiting = new Fifo<Mail>();
+  readonly #waiting = new Fifo<WaitingMessage>();
   #isBusy = false;
 
   constructor(clock: Clock, push: (events: readonly GossipEvent[], taken: () => void) => void) {
@@ -27,8 +27,8 @@ export class Mailbox {
     this.#push = push;
   }
 
-  add(mail: Mail): void {
-    this.#waiting.push(mail);
+  add(message: WaitingMessage): void {
+    this.#waiting.push(message);
     this.#plan();
   }
 
@@ -44,7 +44,10 @@ export class Mailbox {
   }
 
   #deliver(count: number): void {
-    const batch = Array.from({ length: Math.min(count, this.#waiting.size) }, () => this.#waiting.shift() as Mail);
+    const batch = Array.from(
+      { length: Math.min(count, this.#waiting.size) },
+      () => this.#waiting.shift() as WaitingMessage,
+    );
     this.#push(batch.map(eventOf), () => {
       for (const { taken } of batch) taken();
       this.#isBusy = false;
@@ -53,7 +56,7 @@ export class Mailbox {
   }
 }
 
-function eventOf({ from, address, body }: Mail): GossipEvent {
+function eventOf({ from, address, body }: WaitingMessage): GossipEvent {
   if (body[0] === 1)
     return { type: 'layer', layer: 'topics', from, payload: encodeTopicEvent('stream', body.subarray(1)) };
   return { type: 'message', from, address, payload: body.slice(1), via: 'stream' };

@@ -1,11 +1,11 @@
 import type { LeaseRequest } from '../../calls/lease-port.ts';
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
 import { callLayer } from '../../layers/call.ts';
-import type { LeafMail } from '../../layers/leaves/index.ts';
-import { deliveryError } from '../../layers/leaves/mail.ts';
+import type { LeafUnicast } from '../../layers/leaves/index.ts';
 import { DELIVERY } from '../../layers/leaves/message.ts';
-import { isSealed } from '../../layers/messages/key-steps.ts';
-import type { TopicMail } from '../../layers/messages/messages.ts';
+import { deliveryError } from '../../layers/leaves/unicast.ts';
+import { isFullyEncrypted } from '../../layers/messages/key-steps.ts';
+import type { TopicUnicast } from '../../layers/messages/messages.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
@@ -287,23 +287,23 @@ export class CommandRunner {
     checkTopicMessage(frame, isReliable);
     if (to !== engine.self.name && !(await callLayer(this.#layers, 'topics', 'has', to)))
       throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
-    const mail: TopicMail = { to, frame, isReliable };
-    const problem = await callLayer(this.#layers, 'messages', 'sendTopic', mail);
+    const unicast: TopicUnicast = { to, frame, isReliable };
+    const problem = await callLayer(this.#layers, 'messages', 'sendTopic', unicast);
     if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${problem}`);
   }
 
   async #sendToLeaf(to: string, data: Uint8Array): Promise<undefined> {
     if (!this.#driver.engine.config.extensions) throw unknownTarget(to);
     checkLeafMessage('send', data);
-    const mail: LeafMail = { to, data };
-    const delivery = await callLayer(this.#layers, 'leaves', 'send', mail);
+    const unicast: LeafUnicast = { to, data };
+    const delivery = await callLayer(this.#layers, 'leaves', 'send', unicast);
     const error = delivery === DELIVERY.absent ? unknownTarget(to) : deliveryError(to, delivery);
     if (error) throw error;
   }
 
   #keyPort(): KeyPort {
     const { engine } = this.#driver;
-    if (!isSealed(engine.config)) {
+    if (!isFullyEncrypted(engine.config)) {
       throw new HearsayError(
         'ERR_ENCRYPTION_OFF',
         'keys: keys would be sent in plain text; start all nodes with `keys`, and with verifyIncoming and verifyOutgoing true',

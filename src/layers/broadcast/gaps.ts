@@ -1,10 +1,10 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { type Transfers, WANTED_MAX } from './digest.ts';
+import type { Forwarder } from './forwarder.ts';
 import { bootIdOf, idOf } from './id.ts';
 import { ALONE } from './interval.ts';
 import { encodeShort, KIND } from './message.ts';
 import { type Gap, ORDER_MS, ORDERED_MAX, type OrderedReceiver } from './order.ts';
-import type { Relay } from './relay.ts';
 import { PARTS_MAX } from './windows.ts';
 
 /** Shortest time between two requests for one gap, ms. An overtaken message arrives within it. */
@@ -26,16 +26,21 @@ interface Repair {
 export class GapRepair {
   readonly #port: LayerPort;
   readonly #ordered: OrderedReceiver;
-  readonly #relays: ReadonlyMap<string, Relay>;
+  readonly #forwarders: ReadonlyMap<string, Forwarder>;
   readonly #transfers: Transfers;
   /** By the sender's boot id. */
   readonly #repairs = new Map<number, Repair>();
   dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(port: LayerPort, ordered: OrderedReceiver, relays: ReadonlyMap<string, Relay>, transfers: Transfers) {
+  constructor(
+    port: LayerPort,
+    ordered: OrderedReceiver,
+    forwarders: ReadonlyMap<string, Forwarder>,
+    transfers: Transfers,
+  ) {
     this.#port = port;
     this.#ordered = ordered;
-    this.#relays = relays;
+    this.#forwarders = forwarders;
     this.#transfers = transfers;
   }
 
@@ -67,12 +72,12 @@ export class GapRepair {
     const missing: string[] = [];
     for (let i = 0; i < Math.min((before - last) >>> 0, ORDERED_MAX) && missing.length < WANTED_MAX; i++) {
       const id = idOf(bootId, before - i);
-      if (!this.#relays.has(id)) missing.push(id);
+      if (!this.#forwarders.has(id)) missing.push(id);
     }
     // A few messages on streams are more likely slow than lost.
     const mayBeSlow = missing.length <= PARTS_MAX && this.#transfers.mayBeUnderWay(nowMs, idOf(bootId, before));
     if (missing.length === 0 || (mayBeSlow && repair.before === undefined)) return;
-    const sentMs = (this.#relays.get(idOf(bootId, count))?.startMs ?? nowMs) - agoMs;
+    const sentMs = (this.#forwarders.get(idOf(bootId, count))?.startMs ?? nowMs) - agoMs;
     if (repair.before !== undefined && nowMs - sentMs > ORDER_MS) skip();
     else for (const id of missing) this.#port.send(repair.source, encodeShort(KIND.want, id, ALONE));
     repair.pauseMs = before === repair.before ? 2 * repair.pauseMs : this.#roundMs;

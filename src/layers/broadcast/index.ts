@@ -6,13 +6,13 @@ import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
 import { COMBINE } from './combine.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
+import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
 import { ALONE } from './interval.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedReceiver } from './order.ts';
 import { Outgoing, type OwnMessage } from './outgoing.ts';
 import { type ProgramQueue, Receiver, type TreeAnswerRequest } from './receiver.ts';
-import { Relay, type RelayParts } from './relay.ts';
 import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
@@ -80,15 +80,15 @@ export const broadcast: LayerKind<ProgramQueue | undefined> = {
 
 export class Broadcast implements Layer {
   readonly #port: LayerPort;
-  readonly #parts: RelayParts;
+  readonly #parts: ForwarderParts;
   /**
    * By the message's id. Not sorted by age: a message that is repeated to us is older than others before it.
    */
-  readonly #relays = new Map<string, Relay>();
+  readonly #forwarders = new Map<string, Forwarder>();
   /** Those with something left to do. */
-  readonly #active = new Set<Relay>();
-  /** The other relays, in the order in which they became idle. They are evicted first. */
-  readonly #idle = new Set<Relay>();
+  readonly #active = new Set<Forwarder>();
+  /** The other forwarders, in the order in which they became idle. They are evicted first. */
+  readonly #idle = new Set<Forwarder>();
   readonly #receiver: Receiver;
   readonly #outgoing: Outgoing;
   readonly #backlog = new Backlog((from, message) => this.#accept(from, message));
@@ -96,7 +96,7 @@ export class Broadcast implements Layer {
   readonly #ordered: OrderedReceiver;
   /** Created with the first ordered message. */
   #gaps: GapRepair | undefined;
-  /** When the first of all relays is to be forgotten, or earlier. */
+  /** When the first of all forwarders is to be forgotten, or earlier. */
   #forgetMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
   #bytes = 0;
@@ -144,8 +144,8 @@ export class Broadcast implements Layer {
         answer(result instanceof Error ? result : agreementOf(this.#nowMs, this.#port.view, result)),
       );
     } else if (name === 'answer') {
-      const relay = this.#receiver.answered(args);
-      if (relay) this.#plan(relay);
+      const forwarder = this.#receiver.answered(args);
+      if (forwarder) this.#plan(forwarder);
       answer(undefined);
     } else refuseCommand(name, answer);
     this.#endTurn();
@@ -175,7 +175,7 @@ export class Broadcast implements Layer {
     if (leaf) {
       // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
       // member gets it once. It is network input, so it is refused rather than queued.
-      if (!this.#relays.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
+      if (!this.#forwarders.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
       else
         this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>
           answer({ ...tally, lostZones: [] }),
@@ -222,7 +222,7 @@ export class Broadcast implements Layer {
    * Sends a message that originates here. It is never refused: the windows of Outgoing bound the number of such
    * messages.
    */
-  #begin(own: OwnMessage): Relay {
+  #begin(own: OwnMessage): Forwarder {
     const message: TreeMessage = {
       kind: KIND.message,
       level: 0,
@@ -236,14 +236,14 @@ export class Broadcast implements Layer {
       origin: this.#port.self.name,
       ...own,
     };
-    const known = this.#relays.get(message.id);
+    const known = this.#forwarders.get(message.id);
     if (known === undefined) this.#ensureCapacity(message.data.length);
-    const relay = known ?? this.#open(message);
-    if (message.isPart) relay.handOver(this.#nowMs);
-    else relay.cover(this.#nowMs, message);
-    if (known === undefined) this.#receiver.receive(this.#nowMs, relay, message);
-    this.#plan(relay);
-    return relay;
+    const forwarder = known ?? this.#open(message);
+    if (message.isPart) forwarder.handOver(this.#nowMs);
+    else forwarder.cover(this.#nowMs, message);
+    if (known === undefined) this.#receiver.receive(this.#nowMs, forwarder, message);
+    this.#plan(forwarder);
+    return forwarder;
   }
 
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
@@ -254,7 +254,7 @@ export class Broadcast implements Layer {
       this.#port.refuse();
       return;
     }
-    const known = this.#relays.get(message.id);
+    const known = this.#forwarders.get(message.id);
     if (message.kind === KIND.message) {
       // Streams are paced by the transport.
       if (known !== undefined || message.data.length > PACKET_BYTES_MAX) this.#accept(from, message);
@@ -275,34 +275,34 @@ export class Broadcast implements Layer {
 
   /** Forwards another member's message, delivers it to the program, and then reports the outcome to that member. */
   #accept(from: MemberRef, message: TreeMessage): void {
-    const known = this.#relays.get(message.id);
+    const known = this.#forwarders.get(message.id);
     if (known === undefined && !this.#ensureCapacity(message.data.length)) {
       this.#port.refuse();
       return;
     }
-    const relay = known ?? this.#open(message);
-    relay.cover(this.#nowMs, message);
+    const forwarder = known ?? this.#open(message);
+    forwarder.cover(this.#nowMs, message);
     if (known === undefined) {
-      if (relay.isLong) this.#transfers.note(this.#nowMs, message.id);
-      this.#receiver.receive(this.#nowMs, relay, message);
+      if (forwarder.isLong) this.#transfers.note(this.#nowMs, message.id);
+      this.#receiver.receive(this.#nowMs, forwarder, message);
       if (message.place) {
-        this.#gaps ??= new GapRepair(this.#port, this.#ordered, this.#relays, this.#transfers);
+        this.#gaps ??= new GapRepair(this.#port, this.#ordered, this.#forwarders, this.#transfers);
         this.#gaps.note(this.#nowMs, message.id, from);
         this.#wakeAt(this.#gaps.dueMs);
       }
     }
-    relay.confirm(from, message);
-    this.#plan(relay);
+    forwarder.confirm(from, message);
+    this.#plan(forwarder);
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
     // Without messages there is nothing to wait for. Most acks ask this, so look at nothing else.
-    return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#relays);
+    return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#forwarders);
   }
 
   /** Member lists differ at times, so a message may miss a member. The next probe ack reveals the gap to it. */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
-    for (const id of missingFrom(nowMs, digest, this.#relays))
+    for (const id of missingFrom(nowMs, digest, this.#forwarders))
       if (!this.#transfers.mayBeUnderWay(nowMs, id)) this.#port.send(member, encodeShort(KIND.want, id, ALONE));
   }
 
@@ -314,9 +314,9 @@ export class Broadcast implements Layer {
     this.#gaps?.tick(nowMs);
     if (this.#gaps) this.#wakeAt(this.#gaps.dueMs);
     if (nowMs >= this.#forgetMs) this.#forgetOld(nowMs);
-    for (const relay of this.#active) {
-      if (relay.dueMs <= nowMs) relay.tick(nowMs);
-      this.#plan(relay);
+    for (const forwarder of this.#active) {
+      if (forwarder.dueMs <= nowMs) forwarder.tick(nowMs);
+      this.#plan(forwarder);
     }
     this.#endTurn();
   }
@@ -328,52 +328,52 @@ export class Broadcast implements Layer {
 
   #forgetOld(nowMs: number): void {
     this.#forgetMs = Number.POSITIVE_INFINITY;
-    for (const relay of this.#relays.values()) {
-      const endMs = relay.startMs + BROADCAST_MS;
-      if (nowMs >= endMs) this.#forget(relay);
+    for (const forwarder of this.#forwarders.values()) {
+      const endMs = forwarder.startMs + BROADCAST_MS;
+      if (nowMs >= endMs) this.#forget(forwarder);
       else this.#forgetMs = Math.min(this.#forgetMs, endMs);
     }
   }
 
   /** Forgets finished messages until a new one fits. Returns false when too many are under way. */
   #ensureCapacity(bytes: number): boolean {
-    const isFull = (): boolean => this.#relays.size >= BROADCASTS_MAX || this.#bytes + bytes > BROADCAST_BYTES_MAX;
-    for (const relay of this.#idle) {
+    const isFull = (): boolean => this.#forwarders.size >= BROADCASTS_MAX || this.#bytes + bytes > BROADCAST_BYTES_MAX;
+    for (const forwarder of this.#idle) {
       if (!isFull()) break;
-      this.#forget(relay);
+      this.#forget(forwarder);
     }
     return !isFull();
   }
 
-  #open(message: TreeMessage): Relay {
+  #open(message: TreeMessage): Forwarder {
     const position = this.#port.view.places.positionOf(this.#port.self.name);
-    const relay = new Relay(this.#nowMs, this.#parts, position, message);
-    this.#relays.set(relay.id, relay);
-    this.#active.add(relay);
-    this.#bytes += relay.bytes;
-    this.#forgetMs = Math.min(this.#forgetMs, relay.startMs + BROADCAST_MS);
-    return relay;
+    const forwarder = new Forwarder(this.#nowMs, this.#parts, position, message);
+    this.#forwarders.set(forwarder.id, forwarder);
+    this.#active.add(forwarder);
+    this.#bytes += forwarder.bytes;
+    this.#forgetMs = Math.min(this.#forgetMs, forwarder.startMs + BROADCAST_MS);
+    return forwarder;
   }
 
-  #forget(relay: Relay): void {
+  #forget(forwarder: Forwarder): void {
     // Whoever waits for its report gets one.
-    relay.end();
-    this.#relays.delete(relay.id);
-    this.#active.delete(relay);
-    this.#idle.delete(relay);
-    this.#bytes -= relay.bytes;
-    this.#receiver.forget(relay);
+    forwarder.end();
+    this.#forwarders.delete(forwarder.id);
+    this.#active.delete(forwarder);
+    this.#idle.delete(forwarder);
+    this.#bytes -= forwarder.bytes;
+    this.#receiver.forget(forwarder);
   }
 
-  #plan(relay: Relay): void {
-    if (relay.isOver) {
-      this.#active.delete(relay);
-      this.#idle.add(relay);
+  #plan(forwarder: Forwarder): void {
+    if (forwarder.isOver) {
+      this.#active.delete(forwarder);
+      this.#idle.add(forwarder);
     } else {
       // A member that was done may be asked to forward to more members.
-      this.#idle.delete(relay);
-      this.#active.add(relay);
-      this.#wakeAt(relay.dueMs);
+      this.#idle.delete(forwarder);
+      this.#active.add(forwarder);
+      this.#wakeAt(forwarder.dueMs);
     }
     this.#wakeAt(this.#forgetMs);
   }

@@ -1,12 +1,12 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { COMBINE } from './combine.ts';
+import type { Forwarder } from './forwarder.ts';
 import { idOf } from './id.ts';
 import { PACKET_BYTES_MAX, type Place, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedSender } from './order.ts';
 import { Parcel, type Post } from './parcel.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
-import type { Relay } from './relay.ts';
 import { ASKED, encodeRequest, type TreeRequest } from './request.ts';
 import type { Tally } from './tally.ts';
 import { STREAM_MIN_MS } from './timeouts.ts';
@@ -25,7 +25,7 @@ export interface OutgoingPort {
   /** True when all members that get our messages read batches. */
   readonly mayBatch: () => boolean;
   /** Sends a message along its tree. */
-  readonly begin: (message: OwnMessage) => Relay;
+  readonly begin: (message: OwnMessage) => Forwarder;
   /** So many bytes of a long message have reached the members. */
   readonly progress: (done: number, size: number) => void;
   /** All parts of a long message were sent. */
@@ -138,7 +138,7 @@ export class Outgoing {
     (isShort ? this.#byPacket : this.#byStream).push(() => {
       const { wantsReport, isBatch, finished } = parcel;
       const place = this.#placeOf(parcel);
-      this.#begin({ id: this.#nextId(), data: this.#seal(parcel), wantsReport, isBatch, place }, finished);
+      this.#begin({ id: this.#nextId(), data: this.#finishParcel(parcel), wantsReport, isBatch, place }, finished);
       if (isBatch && !isShort) this.#streaming.push({ parcel, untilMs: this.#port.nowMs() + STREAM_MIN_MS });
       else parcel.started();
       this.#admitNextAfter(parcel);
@@ -147,14 +147,14 @@ export class Outgoing {
   }
 
   /** Ends the growth of a parcel, and returns its data. */
-  #seal(parcel: Parcel): Uint8Array {
+  #finishParcel(parcel: Parcel): Uint8Array {
     for (const queue of QUEUES) if (this.#last[queue] === parcel) this.#last[queue] = undefined;
     return parcel.encode();
   }
 
   /** Sends a message in parts, then asks all members whether they have it. */
   #upload(parcel: Parcel): Job {
-    const data = this.#seal(parcel);
+    const data = this.#finishParcel(parcel);
     const total = partCount(data.length);
     let [firstCount, sent, done] = [0, 0, 0];
     let place: Place | undefined;
@@ -185,13 +185,13 @@ export class Outgoing {
 
   #begin(message: OwnMessage, finished: (tally: Tally) => void): void {
     const nowMs = this.#port.nowMs();
-    const relay = this.#port.begin(message);
+    const forwarder = this.#port.begin(message);
     const { length } = message.data;
     const release: Release =
       length > PACKET_BYTES_MAX
         ? this.#streamWindow.take(nowMs, length)
-        : this.#packetWindow.take(nowMs, relay.fanout, message.isRequest === true);
-    relay.ask(0, (tally) => {
+        : this.#packetWindow.take(nowMs, forwarder.fanout, message.isRequest === true);
+    forwarder.ask(0, (tally) => {
       release(this.#port.nowMs(), tally.silent === 0);
       finished(tally);
     });

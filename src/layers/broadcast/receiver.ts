@@ -6,10 +6,10 @@ import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';
+import type { Forwarder } from './forwarder.ts';
 import type { TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
-import type { Relay } from './relay.ts';
 import { ASKED, type TreeRequest } from './request.ts';
 import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
@@ -40,9 +40,9 @@ export class Receiver {
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
   /** Requests that the program has, by their numbers. */
-  readonly #requests = new Map<number, Relay>();
+  readonly #requests = new Map<number, Forwarder>();
   /** Who wants to know when a message is whole, by its id. */
-  readonly #awaited = new Map<string, Relay>();
+  readonly #awaited = new Map<string, Forwarder>();
   #asked: RecentIds | undefined;
   #requestCount = PROGRESS_ID;
   #progressMs = 0;
@@ -66,26 +66,27 @@ export class Receiver {
   }
 
   /** Handles a new message, after it was forwarded. */
-  receive(nowMs: number, relay: Relay, message: TreeMessage): void {
-    const { request } = relay;
-    if (request !== undefined) this.#ask(nowMs, relay, request, message.origin);
+  receive(nowMs: number, forwarder: Forwarder, message: TreeMessage): void {
+    const { request } = forwarder;
+    if (request !== undefined) this.#ask(nowMs, forwarder, request, message.origin);
     else if (message.isPart) this.#addPart(nowMs, message);
-    else this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(relay, isDelivered));
+    else
+      this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(forwarder, isDelivered));
   }
 
-  /** Returns the relay that has waited for this answer, if it still does. */
-  answered({ id, outcome, data }: TreeAnswerRequest): Relay | undefined {
-    const relay = this.#requests.get(id);
+  /** Returns the forwarder that has waited for this answer, if it still does. */
+  answered({ id, outcome, data }: TreeAnswerRequest): Forwarder | undefined {
+    const forwarder = this.#requests.get(id);
     this.#requests.delete(id);
-    if (relay === undefined) return undefined;
-    if (outcome === OUTCOME.answer) this.#conclude(relay, data);
-    else relay.answered(UNCONFIRMED);
-    return relay;
+    if (forwarder === undefined) return undefined;
+    if (outcome === OUTCOME.answer) this.#conclude(forwarder, data);
+    else forwarder.answered(UNCONFIRMED);
+    return forwarder;
   }
 
-  forget(relay: Relay): void {
-    this.#requests.delete(relay.number);
-    if (relay.request?.requestKind === ASKED.message) this.#awaited.delete(textOf(relay.request.text));
+  forget(forwarder: Forwarder): void {
+    this.#requests.delete(forwarder.number);
+    if (forwarder.request?.requestKind === ASKED.message) this.#awaited.delete(textOf(forwarder.request.text));
   }
 
   /** Reports a message's progress to the program. */
@@ -143,32 +144,32 @@ export class Receiver {
     return hasCapacity;
   }
 
-  #confirm(relay: Relay, isDelivered: boolean): void {
-    relay.answered(isDelivered ? DELIVERED : silentTally(1, this.#port.self.name));
+  #confirm(forwarder: Forwarder, isDelivered: boolean): void {
+    forwarder.answered(isDelivered ? DELIVERED : silentTally(1, this.#port.self.name));
   }
 
-  #ask(nowMs: number, relay: Relay, request: TreeRequest, origin: string): void {
-    if (request.requestKind === ASKED.members) this.#conclude(relay, ownList(nowMs, this.#port.view));
+  #ask(nowMs: number, forwarder: Forwarder, request: TreeRequest, origin: string): void {
+    if (request.requestKind === ASKED.members) this.#conclude(forwarder, ownList(nowMs, this.#port.view));
     else if (request.requestKind === ASKED.message) {
       const id = textOf(request.text);
       const isDelivered = origin === this.#port.self.name || this.#assembly.finished(id)?.isDelivered;
-      if (isDelivered === undefined) this.#awaited.set(id, relay);
-      else this.#confirm(relay, isDelivered);
+      if (isDelivered === undefined) this.#awaited.set(id, forwarder);
+      else this.#confirm(forwarder, isDelivered);
     } else {
       this.#asked ??= new RecentIds(REQUEST_IDS_MAX);
-      if (!this.#asked.add(relay.id)) {
-        this.#confirm(relay, false);
+      if (!this.#asked.add(forwarder.id)) {
+        this.#confirm(forwarder, false);
         return;
       }
-      relay.number = ++this.#requestCount;
-      this.#requests.set(relay.number, relay);
-      this.#port.emit(encodeRequestEvent(relay.number, request.text), this.#port.find(origin));
+      forwarder.number = ++this.#requestCount;
+      this.#requests.set(forwarder.number, forwarder);
+      this.#port.emit(encodeRequestEvent(forwarder.number, request.text), this.#port.find(origin));
     }
   }
 
   /** This member's own answer to a request. */
-  #conclude(relay: Relay, data: Uint8Array): void {
-    const answer = combinedOf(relay.request as TreeRequest, this.#port.self.name, data);
-    relay.answered(answer === undefined ? UNCONFIRMED : { ...DELIVERED, answer });
+  #conclude(forwarder: Forwarder, data: Uint8Array): void {
+    const answer = combinedOf(forwarder.request as TreeRequest, this.#port.self.name, data);
+    forwarder.answered(answer === undefined ? UNCONFIRMED : { ...DELIVERED, answer });
   }
 }

@@ -5,7 +5,7 @@ import { textOf } from '../../util/bytes.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { hmac } from '../../wire/crypto.ts';
 import { idOf } from '../broadcast/id.ts';
-import { Channel, FRAMES_MAX } from './channel.ts';
+import { FRAMES_MAX, LeafChannel } from './channel.ts';
 import {
   encodeFrame,
   encodeLeafMessage,
@@ -45,7 +45,7 @@ export interface AttachedLeaf {
   readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
-  readonly channel: Channel;
+  readonly channel: LeafChannel;
   heardMs: number;
   /** It gets all broadcasts from us, and has got them up to this number of the log. */
   isEager: boolean;
@@ -120,13 +120,13 @@ export class AttachedLeaves {
     const leaf = this.#bySession.get(message.number);
     if (leaf === undefined || !sameEndpoint(leaf.address.address, from.address)) {
       // Its address may have changed. It attaches again, which proves the new one.
-      if (message.kind === LEAF_MESSAGE.beat)
+      if (message.kind === LEAF_MESSAGE.heartbeat)
         this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.gone, message.number, []), BARE);
       else this.#port.refuse();
       return;
     }
     leaf.heardMs = nowMs;
-    if (message.kind === LEAF_MESSAGE.beat) this.#heartbeat(nowMs, leaf, message);
+    if (message.kind === LEAF_MESSAGE.heartbeat) this.#heartbeat(nowMs, leaf, message);
     else if (message.kind === LEAF_MESSAGE.got) leaf.channel.onGot(nowMs, message);
     else if (message.kind === LEAF_MESSAGE.bye) this.#end(nowMs, leaf);
     else if (message.kind !== LEAF_MESSAGE.part || !leaf.channel.onPart(nowMs, message)) this.#port.refuse();
@@ -224,7 +224,7 @@ export class AttachedLeaves {
   ): void {
     const session = this.#numberOf(`session ${address} ${who.attempt} ${nowMs}`);
     this.#port.vouch(from);
-    const channel = new Channel(
+    const channel = new LeafChannel(
       session,
       {
         send: (body) => this.#port.send(from, body, BARE),

@@ -54,7 +54,7 @@ export interface ChannelPort {
  * Frames between a leaf and one of its core members. They arrive, or the sender learns that they did not. It
  * uses only packets, because nobody can open a stream to a leaf behind a router.
  */
-export class Channel {
+export class LeafChannel {
   readonly #session: number;
   readonly #port: ChannelPort;
   readonly #timeout: RetransmitTimeout;

@@ -10,7 +10,6 @@ import { encodeRequestEvent } from '../events.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
-import { deliveryError, MailRouter } from './mail.ts';
 import {
   CORE,
   encodeFrame,
@@ -23,6 +22,7 @@ import {
   textField,
   words,
 } from './message.ts';
+import { deliveryError, UnicastRouter } from './unicast.ts';
 
 /** Other core members that a leaf knows, in case its own ones fail. */
 const PLACES_MAX = 24;
@@ -36,7 +36,7 @@ export interface LeavesOptions {
 }
 
 /** Arguments of the command `send`. Its answer is a value of DELIVERY. */
-export interface LeafMail {
+export interface LeafUnicast {
   readonly to: string;
   readonly data: Uint8Array;
 }
@@ -59,7 +59,7 @@ export interface Asker {
 export interface LeavesCommands {
   count: { args: undefined; answer: number };
   find: { args: string; answer: readonly string[] };
-  send: { args: LeafMail; answer: number };
+  send: { args: LeafUnicast; answer: number };
   answer: { args: LeafAnswer; answer: undefined };
   asker: { args: number; answer: Asker | undefined };
   gone: { args: number; answer: undefined };
@@ -84,7 +84,7 @@ class Leaves implements Layer {
   readonly #leaves: AttachedLeaves;
   readonly #directory: Directory;
   readonly #calls: Calls;
-  readonly #mail: MailRouter;
+  readonly #unicasts: UnicastRouter;
   /** The requests that the program has, by their numbers, the oldest first. */
   readonly #requests = new BoundedMap<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>(
     REQUESTS_MAX,
@@ -101,14 +101,14 @@ class Leaves implements Layer {
       places: (name: string) => this.#places(name),
     };
     this.#leaves = new AttachedLeaves(port, host, secret);
-    this.#mail = new MailRouter(port, this.#leaves, {
+    this.#unicasts = new UnicastRouter(port, this.#leaves, {
       forward: (to, fields, done) => this.#calls.ask(this.#nowMs, to, SUBJECT.deliver, fields, done),
       find: (name, done) => this.#find(this.#nowMs, name, done),
     });
     this.#calls = new Calls(port, (nowMs, subject, fields, done) => {
       if (subject === SUBJECT.find) done(concatBytes(this.#directory.coresOf(nowMs, fields.text()).map(textField)));
       else if (subject === SUBJECT.deliver)
-        this.#mail.onForwarded(nowMs, fields, (delivery) => done(Uint8Array.of(delivery)));
+        this.#unicasts.onForwarded(nowMs, fields, (delivery) => done(Uint8Array.of(delivery)));
       else port.refuse();
     });
   }
@@ -147,8 +147,8 @@ class Leaves implements Layer {
     else if (name === 'find') this.#find(nowMs, args, (cores = []) => answer(cores));
     else if (name === 'send') {
       const { to, data } = args;
-      const mail = { to, from: this.#port.self.name, id: this.#mail.nextId(), data };
-      this.#mail.send(nowMs, mail, answer);
+      const unicast = { to, from: this.#port.self.name, id: this.#unicasts.nextId(), data };
+      this.#unicasts.send(nowMs, unicast, answer);
     } else if (name === 'answer') {
       this.#onAnswer(nowMs, args);
       answer(undefined);
@@ -169,9 +169,9 @@ class Leaves implements Layer {
     else if (type === FRAME.broadcast) this.#broadcast(leaf, fields, answer);
     else if (type === FRAME.send) {
       // A leaf repeats a request at another core member under the same number.
-      const mail = { to: fields.text(), from: leaf.name, id: (leaf.bootId + requestId) >>> 0, data: fields.rest() };
-      this.#mail.send(nowMs, mail, (delivery) => {
-        const error = deliveryError(mail.to, delivery);
+      const unicast = { to: fields.text(), from: leaf.name, id: (leaf.bootId + requestId) >>> 0, data: fields.rest() };
+      this.#unicasts.send(nowMs, unicast, (delivery) => {
+        const error = deliveryError(unicast.to, delivery);
         answer(!error, bytesOf(error ? `${error.code} ${error.message}` : ''));
       });
     } else if (type === FRAME.find)

@@ -11,16 +11,16 @@ export const LEAVES_LAYER = 7;
  *
  *   kind u8 | number f64 | words u32 x n | bytes
  *
- *   hello    cookie  | bootId, attempt, away | name "I want to attach"; the cookie is 0 at first
- *   proof    cookie  | core            "Say that again with this cookie": it proves the address
- *   welcome  session | position
- *   refused  bootId  | why
- *   beat     session | position, flags  every 2 s; the position is that of the last pulse
- *   pulse    session | position, ids    the ids of the next broadcasts, and the position of the last one
- *   gone     session                    "I do not know you"
- *   part     session | frame, index and count u16 each | bytes
- *   got      session | frame, index
- *   bye      session
+ *   hello     cookie  | bootId, attempt, away | name "I want to attach"; the cookie is 0 at first
+ *   proof     cookie  | core            "Say that again with this cookie": it proves the address
+ *   welcome   session | position
+ *   refused   bootId  | why
+ *   heartbeat session | position, flags  every 2 s; the position is that of the last pulse
+ *   pulse     session | position, ids    the ids of the next broadcasts, and the position of the last one
+ *   gone      session                    "I do not know you"
+ *   part      session | frame, index and count u16 each | bytes
+ *   got       session | frame, index
+ *   bye       session
  *
  * `bootId` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
  * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
@@ -34,7 +34,7 @@ export const LEAF_MESSAGE = {
   proof: 1,
   welcome: 2,
   refused: 3,
-  beat: 4,
+  heartbeat: 4,
   pulse: 5,
   gone: 6,
   part: 7,
@@ -185,4 +185,4 @@ export const DELIVERY = {
 } as const;
 
 /** Ids of received messages that are remembered. A copy on another route follows within seconds. */
-export const MAIL_IDS_MAX = 65_536;
+export const UNICAST_IDS_MAX = 65_536;

@@ -44,7 +44,7 @@ export interface KeyAccess {
  * True when a node accepts and sends only encrypted messages. Otherwise anybody could give it a key, or read
  * the new one.
  */
-export function isSealed({ keyring, verifyIncoming = true, verifyOutgoing = true }: KeyAccess): boolean {
+export function isFullyEncrypted({ keyring, verifyIncoming = true, verifyOutgoing = true }: KeyAccess): boolean {
   return (keyring?.size ?? 0) > 0 && verifyIncoming && verifyOutgoing;
 }
 
@@ -72,7 +72,7 @@ export class KeySteps {
   /** Does a step and returns the answer; undefined when the program gives it. */
   handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
     const { keyring } = this.#access;
-    if (keyring === undefined || !isSealed(this.#access))
+    if (keyring === undefined || !isFullyEncrypted(this.#access))
       return outcomeOf(OUTCOME.unable, bytesOf('takes or sends messages without encryption'));
     const step = data[0] as number;
     if (step === KEY_STEP.list) {

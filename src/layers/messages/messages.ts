@@ -5,7 +5,7 @@ import type { TopicArrival } from '../topics/index.ts';
 import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
-import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
+import { isFullyEncrypted, type KeyAccess, KeySteps } from './key-steps.ts';
 import { ASKS_MAX, Asker, type AskRequest, type AskResult, PACKET_DATA_MAX, REQUEST_KIND } from './requests.ts';
 import { type Arrival, Senders } from './senders.ts';
 
@@ -21,7 +21,7 @@ interface SendOptions {
 }
 
 /** Argument of the command `sendTopic`. The receiver is this member, or one with the layer `topics`. */
-export interface TopicMail {
+export interface TopicUnicast {
   readonly to: string;
   readonly frame: Uint8Array;
   readonly isReliable: boolean;
@@ -37,7 +37,7 @@ export interface AnswerRequest {
 
 export interface MessagesCommands {
   ask: { args: AskRequest; answer: AskResult };
-  sendTopic: { args: TopicMail; answer: string | undefined };
+  sendTopic: { args: TopicUnicast; answer: string | undefined };
   declaredDead: { args: readonly string[]; answer: AskResult };
   written: { args: MemberRef; answer: undefined };
   savesKeys: { args: boolean; answer: undefined };
@@ -74,7 +74,8 @@ class Messages implements Layer {
     this.#port = port;
     const keys = new KeySteps(access);
     this.#keys = keys;
-    if (isSealed(access)) this.memberChanged = (nowMs, { name }, change) => keys.noteMember(nowMs, name, change);
+    if (isFullyEncrypted(access))
+      this.memberChanged = (nowMs, { name }, change) => keys.noteMember(nowMs, name, change);
     const randomId = (): number => this.#randomId();
     this.#senders = new Senders({
       randomId,
@@ -177,7 +178,11 @@ class Messages implements Layer {
   }
 
   /** The answer is the reason of a failure, or undefined. */
-  #sendTopic(nowMs: number, { to, frame, isReliable }: TopicMail, answer: (problem: string | undefined) => void): void {
+  #sendTopic(
+    nowMs: number,
+    { to, frame, isReliable }: TopicUnicast,
+    answer: (problem: string | undefined) => void,
+  ): void {
     const member = this.#port.find(to);
     if (member === undefined) answer('it is no longer a member');
     else if (to === this.#port.self.name) {

@@ -12,7 +12,7 @@ import { ByteWriter } from '../byte-writer.ts';
  *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  *
  * A heartbeat's digest has two sums over all living members: of the ring position, the incarnation, and the bits 1 and
- * 5 of the extension word. Zone names are hashed with FNV-1a. Of two states of a zone, the higher link epoch wins.
+ * 5 of the capability flags. Zone names are hashed with FNV-1a. Of two states of a zone, the higher link epoch wins.
  */
 export const ZONE_MESSAGE = { request: 0, answer: 1, state: 2, ask: 3, links: 4 } as const;
 

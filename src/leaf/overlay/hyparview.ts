@@ -23,7 +23,7 @@ export type ViewMessage =
   /** As many members that the end of the walk knows. */
   | { readonly kind: 'exchange'; readonly others: readonly Observation[] }
   /** A heartbeat for neighbours. */
-  | { readonly kind: 'beat' };
+  | { readonly kind: 'heartbeat' };
 
 /** Why a neighbour was lost: one side evicted the other for a new member, or it stopped or failed. */
 export type Loss = 'replaced' | 'left' | 'failed';
@@ -227,7 +227,7 @@ export class HyParView {
       case 'exchange':
         this.#onExchange(nowMs, message.others);
         break;
-      case 'beat':
+      case 'heartbeat':
         this.#onHeartbeat(nowMs, from);
     }
   }
@@ -335,7 +335,7 @@ export class HyParView {
     this.#heartbeatAtMs = nowMs + heartbeatMs;
     for (const { member, heardMs } of [...this.#neighbours]) {
       if (nowMs - heardMs >= SILENT_HEARTBEATS * heartbeatMs) this.#lose(nowMs, member.name, 'failed');
-      else this.#port.send(member, { kind: 'beat' });
+      else this.#port.send(member, { kind: 'heartbeat' });
     }
   }
 

@@ -11,7 +11,7 @@ import type { Announcement } from './plumtree.ts';
  *
  *   kind u8 | name of the sender | then by kind:
  *
- *   join, heartbeat, prune             nothing
+ *   join, heartbeat, prune        nothing
  *   walk                          steps u8 | member
  *   ask                           1 if urgent u8
  *   answer                        1 if accepted u8 | the member that was evicted, or nothing
@@ -36,7 +36,7 @@ const KINDS: readonly PartialMessage['kind'][] = [
   'part',
   'shuffle',
   'exchange',
-  'beat',
+  'heartbeat',
   'payload',
   'have',
   'graft',

@@ -2,7 +2,7 @@ import { warn } from '../../cluster/events/logger.ts';
 import { mapWarnings } from '../../cluster/features/map-warnings.ts';
 import { MapDriver } from '../../driver/map-driver.ts';
 import { chooseBackend } from '../../kernels/backend.ts';
-import type { MapMail } from '../../layers/maps.ts';
+import type { MapUnicast } from '../../layers/maps.ts';
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
@@ -37,7 +37,7 @@ export class SimMaps {
         }),
       send: ({ to, bytes: data, isReliable, isDense }, sent) => {
         turn((nowMs) => {
-          const mail: MapMail = { to, data, isReliable, isDense };
+          const mail: MapUnicast = { to, data, isReliable, isDense };
           const request = engine.commandLayer(nowMs, 'maps', 'send', mail);
           if (sent) this.#requests.set(request, sent);
         });

@@ -23,7 +23,7 @@
  * a message is 0, length and name, and later ones are its number.
  *
  * The first byte of a message in an exchange names the strategy. After a 0, brotli (RFC 7932) follows; only members
- * with bit 3 of the extension word get that, and only over streams. A short message that is alone goes as a packet, and
+ * with bit 3 of the capability flags get that, and only over streams. A short message that is alone goes as a packet, and
  * others in batches of about 256 KiB over streams.
  */
 export const BODY = {

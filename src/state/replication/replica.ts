@@ -6,12 +6,12 @@ import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { nodeOf, SPACE } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
-import { CatchUp, type Synced } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import type { ComparisonsPort } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import { Handover, type HandoverRequest } from './handover.ts';
+import { InitialSync, type Synced } from './initial-sync.ts';
 import { LargeRecords } from './large-records.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
 import type { Peer } from './peers.ts';
@@ -81,7 +81,7 @@ export class Replica {
   readonly #send: Send;
   readonly #exchanges: Exchanges;
   readonly #collector: TombstoneCollector;
-  readonly #catchUp: CatchUp;
+  readonly #initialSync: InitialSync;
   readonly #history: DeletionHistory;
   readonly #owners: OwnerExpiry;
   readonly #comparisonsPort: ComparisonsPort;
@@ -157,7 +157,7 @@ export class Replica {
       exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
       activeMs: (peer) => this.#exchanges.activeMs(peer),
     };
-    this.#catchUp = new CatchUp(this.#replicaPeers, prng, {
+    this.#initialSync = new InitialSync(this.#replicaPeers, prng, {
       ...this.#comparisonsPort,
       isWaiting: () => clock.isVoting || Number.isFinite(this.#history.dueMs),
       isExchanging: (peer) => this.#exchanges.isExchanging(peer),
@@ -173,7 +173,7 @@ export class Replica {
 
   /** Members that share the map, without this node. While synced() waits, also those that it is asking. */
   peers(nowMs: number): readonly string[] {
-    const unheard = this.#catchUp.unheard(nowMs);
+    const unheard = this.#initialSync.unheard(nowMs);
     return unheard.length === 0 ? this.#replicaPeers.names : [...this.#replicaPeers.names, ...unheard];
   }
 
@@ -225,7 +225,7 @@ export class Replica {
   noteRecord(nowMs: number, { writer, timeMs }: StateEntry): void {
     const { arrival } = this.spreader;
     if (writer.endsWith('!')) this.#owners.review(nowMs, nodeOf(writer));
-    else if (arrival?.by === 'exchange') this.#catchUp.noteReceived(nowMs, arrival.peer, timeMs);
+    else if (arrival?.by === 'exchange') this.#initialSync.noteReceived(nowMs, arrival.peer, timeMs);
   }
 
   /**
@@ -235,7 +235,7 @@ export class Replica {
   noteRestored(nowMs: number, latestMs: number): void {
     if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
     this.#lacked ??= new Set();
-    this.#catchUp.reset();
+    this.#initialSync.reset();
     this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
   }
 
@@ -328,7 +328,7 @@ export class Replica {
       this.#exchangeAtMs = nowMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
     this.#wantsExchange = false;
     if (this.#handover?.advance(nowMs, this.#sent)) this.#handover = undefined;
-    return this.#catchUp.advance(nowMs) || hasMore;
+    return this.#initialSync.advance(nowMs) || hasMore;
   }
 
   /** When tick() is due. */
@@ -336,7 +336,7 @@ export class Replica {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#tickMs + SOON_MS;
     const ownMs = Math.min(checkMs, this.#exchangeAtMs, this.#collectAtMs);
-    const waitMs = Math.min(this.#catchUp.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
+    const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
     return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
@@ -370,7 +370,7 @@ export class Replica {
    * are fewer. Its argument is their number.
    */
   synced(done: Synced): void {
-    this.#catchUp.wait(done);
+    this.#initialSync.wait(done);
   }
 
   /** Compares with a member now, unless such an exchange is already running. */
@@ -397,7 +397,7 @@ export class Replica {
 
   /** Our time has jumped, so we may have refused or expired records wrongly. */
   timeStepped(nowMs: number): void {
-    this.#catchUp.reset();
+    this.#initialSync.reset();
     this.#collector.timeStepped(nowMs);
     this.#wantsFull = true;
     if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
@@ -453,7 +453,7 @@ export class Replica {
 
   /** We have all that this member had, and it has all that we had. */
   #compared(nowMs: number, { peer, isOpener }: ExchangeReport): void {
-    const isOlder = this.#catchUp.noteFinished(nowMs, peer);
+    const isOlder = this.#initialSync.noteFinished(nowMs, peer);
     if (isOpener || isOlder) this.#history.noteCompared(nowMs, peer, isOlder);
     const request = this.#replicaPeers.announces(peer) ? this.#owners.request() : undefined;
     if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);

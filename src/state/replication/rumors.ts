@@ -33,7 +33,7 @@ export interface RecordName {
  * records are sent to some other members in the next ticks, those that were sent least often first.
  * Anti-entropy finds what gets lost.
  */
-export class Rumors {
+export class RecordRumors {
   readonly #store: MapStore;
   /** By slot, so that a newer update replaces an older one. */
   readonly #hot = new Map<number, Hot>();

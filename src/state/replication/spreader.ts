@@ -5,7 +5,7 @@ import { nodeOf, SPACE } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
 import { HubRoute } from './hub-route.ts';
 import { isFirst, type ReplicaPeers } from './replica-peers.ts';
-import { isSentByName, Rumors } from './rumors.ts';
+import { isSentByName, RecordRumors } from './rumors.ts';
 
 /** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -68,10 +68,10 @@ export class Spreader {
   readonly #options: SpreaderOptions;
   readonly #prng: Prng;
   readonly #port: SpreaderPort;
-  readonly #once: Rumors;
-  readonly #gossip: Rumors;
+  readonly #once: RecordRumors;
+  readonly #gossip: RecordRumors;
   readonly #hub: HubRoute;
-  readonly #remoteZones = new Map<string, Rumors>();
+  readonly #remoteZones = new Map<string, RecordRumors>();
   /** Nothing is sent before these times. */
   #onceMs: number;
   #gossipMs: number;
@@ -94,8 +94,8 @@ export class Spreader {
     // Members drop the messages of one that has only just joined. Nodes that start together do not send together.
     this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
     this.#gossipMs = this.#onceMs;
-    this.#once = new Rumors(store);
-    this.#gossip = new Rumors(store);
+    this.#once = new RecordRumors(store);
+    this.#gossip = new RecordRumors(store);
     this.#hub = new HubRoute(store.node, peers, options.gossipMs);
   }
 
@@ -155,7 +155,7 @@ export class Spreader {
       if (this.#remoteZones.has(zone)) continue;
       // Without a member that has the map, the zone could not get this node's own records when they were
       // written.
-      const rumors = new Rumors(this.#store);
+      const rumors = new RecordRumors(this.#store);
       for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);
       this.#planComparison(this.#store.node);
@@ -225,7 +225,7 @@ export class Spreader {
     if (!this.#gossip.add(slot, least, times - least)) this.#port.overflowed();
   }
 
-  #sendRumors(rumors: Rumors, peers: readonly string[]): void {
+  #sendRumors(rumors: RecordRumors, peers: readonly string[]): void {
     rumors.pack(this.#options.packetBytes, PACKETS_MAX, peers, (to, packet) =>
       this.#port.send(to, BODY.rumors, packet),
     );

@@ -1,7 +1,7 @@
 // The parts below the map: bytes in pages, keys and values, rumors from strangers.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { MapMail } from '../../../src/layers/maps.ts';
+import type { MapUnicast } from '../../../src/layers/maps.ts';
 import { readRumors } from '../../../src/state/replication/rumors.ts';
 import { ByteHeap, blockBytes } from '../../../src/state/store/byte-heap.ts';
 import { HybridClock } from '../../../src/state/store/clock.ts';
@@ -148,11 +148,11 @@ describe('a hostile member', () => {
       const command = engine.commandLayer.bind(engine);
       engine.commandLayer = (now, layer, name, args) => {
         if (name !== 'send') return command(now, layer, name, args);
-        const bytes = (args as MapMail).data.slice();
+        const bytes = (args as MapUnicast).data.slice();
         for (let i = prng.below(4); i >= 0; i--) bytes[3 + prng.below(bytes.length - 3)] = prng.below(256);
         damaged++;
         const data = prng.below(5) === 0 ? bytes.subarray(0, 3 + prng.below(bytes.length - 3)) : bytes;
-        return command(now, layer, name, { ...(args as MapMail), data });
+        return command(now, layer, name, { ...(args as MapUnicast), data });
       };
       return () => {
         engine.commandLayer = command;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Rumors, readRumors } from '../../../src/state/replication/rumors.ts';
+import { RecordRumors, readRumors } from '../../../src/state/replication/rumors.ts';
 import { checkLimits } from '../../../src/state/store/limits.ts';
 import { MapStore } from '../../../src/state/store/map-store.ts';
 import { recordKey, SPACE } from '../../../src/state/store/record.ts';
@@ -10,17 +10,17 @@ import { mapCluster, untilSame } from './simulated.ts';
 const PEERS = ['a', 'b', 'c'];
 
 /** The record in slot n has the sequence n + 1. Two fill a packet. */
-function rumorsOf(count: number): Rumors {
+function rumorsOf(count: number): RecordRumors {
   const hashKey = new Uint32Array(4);
   const options = { node: 'n', generation: 1, wallMs: () => 1, hashKey, driftMaxMs: 0, dormantMax: 0 };
   const store = new MapStore({ ...options, limits: checkLimits() });
   for (let i = 0; i < count; i++)
     store.write(recordKey(SPACE.shared, new Uint8Array(0), bytesOf(`k${i}`)), new Uint8Array(400));
-  return new Rumors(store);
+  return new RecordRumors(store);
 }
 
 /** Receivers and sequences of each packet of one tick. */
-function tick(rumors: Rumors, most = 16): string[] {
+function tick(rumors: RecordRumors, most = 16): string[] {
   const packets: string[] = [];
   rumors.pack(1000, most, PEERS, (to, packet) => {
     const read = readRumors(packet, new RecordTable(new Uint32Array(4)));

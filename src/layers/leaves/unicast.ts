@@ -4,12 +4,12 @@ import type { ByteReader } from '../../util/byte-reader.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
 import type { AttachedLeaves } from './attached-leaves.ts';
-import { DELIVERY, encodeFrame, FRAME, MAIL_IDS_MAX, textField, words } from './message.ts';
+import { DELIVERY, encodeFrame, FRAME, textField, UNICAST_IDS_MAX, words } from './message.ts';
 
 const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
 /** A message of send() to or from a leaf. */
-export interface Mail {
+export interface Unicast {
   readonly to: string;
   readonly from: string;
   /** The same on each route that is tried, so the receiver drops copies. 0: the sender has no ids. */
@@ -21,7 +21,7 @@ export interface Mail {
 type Done = (delivery: number) => void;
 
 /** In both callbacks, undefined means that no reply has come. */
-export interface MailPort {
+export interface UnicastPort {
   /** Asks a member to deliver a message. */
   forward(to: MemberRef, fields: readonly Uint8Array[], done: (reply: Uint8Array | undefined) => void): void;
   /** Finds the core members of a leaf. */
@@ -29,14 +29,14 @@ export interface MailPort {
 }
 
 /** Routes messages to the program of a member or a leaf, wherever it is. */
-export class MailRouter {
+export class UnicastRouter {
   readonly #port: LayerPort;
   readonly #leaves: AttachedLeaves;
-  readonly #host: MailPort;
+  readonly #host: UnicastPort;
   #received: RecentIds | undefined;
   #lastId: number | undefined;
 
-  constructor(port: LayerPort, leaves: AttachedLeaves, host: MailPort) {
+  constructor(port: LayerPort, leaves: AttachedLeaves, host: UnicastPort) {
     this.#port = port;
     this.#leaves = leaves;
     this.#host = host;
@@ -48,15 +48,15 @@ export class MailRouter {
     return this.#lastId;
   }
 
-  send(nowMs: number, mail: Mail, done: Done): void {
+  send(nowMs: number, unicast: Unicast, done: Done): void {
     const port = this.#port;
-    const member = port.find(mail.to);
-    if (mail.to === port.self.name || this.#leaves.find(mail.to)) this.#deliver(nowMs, mail, done);
-    else if (member) this.#tryEach(port.has(member) ? [member] : [], mail, DELIVERY.absent, done);
+    const member = port.find(unicast.to);
+    if (unicast.to === port.self.name || this.#leaves.find(unicast.to)) this.#deliver(nowMs, unicast, done);
+    else if (member) this.#tryEach(port.has(member) ? [member] : [], unicast, DELIVERY.absent, done);
     else
-      this.#host.find(mail.to, (cores) => {
+      this.#host.find(unicast.to, (cores) => {
         // A lookup does not carry the message, so after its timeout the message has surely not arrived.
-        this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], mail, DELIVERY.absent, done);
+        this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], unicast, DELIVERY.absent, done);
       });
   }
 
@@ -69,7 +69,7 @@ export class MailRouter {
   }
 
   /** `soFar` is the result of the routes that were tried before. */
-  #tryEach([member, ...others]: readonly MemberRef[], mail: Mail, soFar: number, done: Done): void {
+  #tryEach([member, ...others]: readonly MemberRef[], unicast: Unicast, soFar: number, done: Done): void {
     if (member === undefined) {
       done(soFar);
       return;
@@ -77,20 +77,20 @@ export class MailRouter {
     const next = (reply: Uint8Array | undefined): void => {
       const delivery = reply?.[0] ?? DELIVERY.unknown;
       if (delivery === DELIVERY.arrived) done(delivery);
-      else this.#tryEach(others, mail, Math.max(soFar, delivery), done);
+      else this.#tryEach(others, unicast, Math.max(soFar, delivery), done);
     };
-    const [to, from] = [textField(mail.to), textField(mail.from)];
-    this.#host.forward(member, [textField(''), from, to, words(mail.id), mail.data], (reply) => {
-      if (reply?.[0] === DELIVERY.withoutIds) this.#host.forward(member, [to, from, mail.data], next);
+    const [to, from] = [textField(unicast.to), textField(unicast.from)];
+    this.#host.forward(member, [textField(''), from, to, words(unicast.id), unicast.data], (reply) => {
+      if (reply?.[0] === DELIVERY.withoutIds) this.#host.forward(member, [to, from, unicast.data], next);
       else next(reply);
     });
   }
 
   /** Gives a message to our program, or to a leaf that is attached here. */
-  #deliver(nowMs: number, { to, from, id, data }: Mail, done: Done): void {
+  #deliver(nowMs: number, { to, from, id, data }: Unicast, done: Done): void {
     const leaf = this.#leaves.find(to);
     if (to === this.#port.self.name) {
-      this.#received ??= new RecentIds(MAIL_IDS_MAX);
+      this.#received ??= new RecentIds(UNICAST_IDS_MAX);
       if (id === 0 || this.#received.add(`${id} ${from}`))
         this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
       done(DELIVERY.arrived);

@@ -9,7 +9,7 @@ const TOGETHER_MS = 1000;
 /** Members that are asked at once whether they have just opened the map. */
 const ASKED_AT_ONCE = 32;
 
-export interface CatchUpPort extends ComparisonsPort {
+export interface InitialSyncPort extends ComparisonsPort {
   /** True while something else that belongs to an up-to-date copy is still awaited. */
   isWaiting(): boolean;
   /** True while an exchange with this member runs, whoever has opened it. */
@@ -23,7 +23,7 @@ export interface CatchUpPort extends ComparisonsPort {
 export type Synced = (compared: number, lostWith?: string) => void;
 
 /** Compares a newly opened map with some members, so that a program knows when its copy is up to date. */
-export class CatchUp {
+export class InitialSync {
   /** When advance() is due, unless a message comes first. */
   dueMs = Number.POSITIVE_INFINITY;
   #comparisons: Comparisons;
@@ -33,9 +33,9 @@ export class CatchUp {
   #hasFinishedAny = false;
   readonly #peers: ReplicaPeers;
   readonly #prng: Prng;
-  readonly #port: CatchUpPort;
+  readonly #port: InitialSyncPort;
 
-  constructor(peers: ReplicaPeers, prng: Prng, port: CatchUpPort) {
+  constructor(peers: ReplicaPeers, prng: Prng, port: InitialSyncPort) {
     this.#peers = peers;
     this.#prng = prng;
     this.#port = port;

@@ -63,7 +63,7 @@ interface Asker {
   isReported: boolean;
 }
 
-export interface RelayParts {
+export interface ForwarderParts {
   readonly port: LayerPort;
   readonly silence: Silence;
   readonly timeouts: Timeouts;
@@ -77,11 +77,11 @@ export interface RelayParts {
  * One member's work for one message. It sends the message to one member in each part of its interval, and
  * waits for acks and reports. If none comes, it tries the next member of that part.
  */
-export class Relay {
+export class Forwarder {
   readonly id: string;
   /** When the message was sent first. All members forget it at about the same time, or it would never end. */
   readonly startMs: number;
-  readonly #parts: RelayParts;
+  readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
   /** All members of our interval of this level have a task, or were sent the message. */
@@ -104,7 +104,7 @@ export class Relay {
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(nowMs: number, parts: RelayParts, position: number, message: TreeMessage) {
+  constructor(nowMs: number, parts: ForwarderParts, position: number, message: TreeMessage) {
     this.#parts = parts;
     this.#position = position;
     this.#message = message;
