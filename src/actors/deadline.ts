@@ -1,6 +1,6 @@
 import type { ShardClock } from '../index.ts';
 
-/** Operations that are overdue and still unsettled, from which on no further one is started. */
+/** No further operation starts while this many are overdue and unsettled. */
 export const OVERDUE_MAX = 1024;
 
 /** Limits the time of operations that cannot be cancelled, and how many of them may pile up. */

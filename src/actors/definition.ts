@@ -8,7 +8,7 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 const MAILBOX = 1024;
 const COUNT = 256;
 const STORED_IDLE_MS = 300_000;
-/** Without a store a takeover loses state, so a pause or a short cut must not cause one. */
+/** Without a store a takeover loses state, so a pause or a short partition must not cause one. */
 const MEMORY_TAKEOVER_MS = 10_000;
 const INT32_MAX = 2 ** 31 - 1;
 /** `await` and JSON.stringify() look for these on a stub. */

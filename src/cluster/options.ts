@@ -35,10 +35,10 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly advertise?: string | undefined;
   /**
-   * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried.
-   * Names are resolved to all their addresses, anew whenever a seed is no living member. Our own address
-   * among them is ignored. A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`, and a
-   * function may return the list (docs/production.md#seeds).
+   * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried. Names are
+   * resolved to all their addresses, and again whenever a seed is not a live member. Our own address among them is
+   * ignored. A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`, and a function may return
+   * the list (docs/production.md#seeds).
    */
   readonly seeds?: S | undefined;
   /**
@@ -47,8 +47,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly requireJoin?: boolean | undefined;
   /**
-   * With `requireJoin`: try the seeds again for this long before rejecting, ms. Nodes that wait for each
-   * other join each other. Default 0: one try.
+   * With `requireJoin`: try the seeds again for this long before rejecting, ms. Two nodes that start within this time
+   * find each other. Default 0: one try.
    */
   readonly joinTimeoutMs?: number | undefined;
   /**
@@ -58,11 +58,11 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
   readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */
   readonly tuning?: Tuning | undefined;
-  /** Metadata of this node, at most 512 bytes. A text is sent as UTF-8. */
+  /** Metadata of this node, at most 512 bytes. A string is sent as UTF-8. */
   readonly meta?: Uint8Array | string | undefined;
   /**
-   * Metadata of this node as pairs of texts: `{ role: 'web' }`. Replaces `meta`. Serf reads them as its tags.
-   * At most 512 bytes when encoded.
+   * Metadata of this node as pairs of strings: `{ role: 'web' }`. Replaces `meta`. Serf reads them as its tags. At most
+   * 512 bytes when encoded.
    */
   readonly tags?: Tags | undefined;
   /**
@@ -138,8 +138,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly stallAfterMs?: number | undefined;
   /**
-   * How often to look for failed members and for seeds that are no members, ms; 0 = never. A seed that has
-   * just gone is tried each second. Default 30000 (Serf's reconnect interval).
+   * How often to look for failed members and for seeds that are not members, ms; 0 = never. A seed that has just gone
+   * is tried each second. Default 30000 (Serf's reconnect interval).
    */
   readonly rejoinIntervalMs?: number | undefined;
   /** Stops the cluster (without a leave) when it aborts. During start(), this rejects with ERR_ABORTED. */

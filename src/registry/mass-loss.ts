@@ -3,10 +3,7 @@ import { defined, type Resolved } from '../util/options.ts';
 import type { RegistryMember } from './directory.ts';
 import { IsolationCheck } from './isolation.ts';
 
-/**
- * When so many members disappear that this node suspects its own network, and does not believe that they are
- * all gone.
- */
+/** Sets how many members must disappear for this node to suspect its own network and keep their instances. */
 export interface MassLossOptions {
   /** Share of the members that must disappear, 0 to 1. Default 0.5: more than half of them. */
   readonly share?: number | undefined;

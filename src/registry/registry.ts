@@ -22,10 +22,7 @@ import { Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** Options of `cluster.registry()`. */
 export interface RegistryOptions {
-  /**
-   * When to suspect this node's own network instead of the other members, see docs/services.md. false =
-   * never.
-   */
+  /** When to suspect this node's own network instead of the other members (docs/edge-cases.md). false = never. */
   readonly massLoss?: MassLossOptions | false | undefined;
 }
 

@@ -15,10 +15,7 @@ export type ServiceStatus = 'passing' | 'warning' | 'critical' | 'draining';
 
 /** One running instance of a service. A frozen plain value: later changes do not appear in it. */
 export interface Instance<M = Meta> {
-  /**
-   * `member/name:port`, unique in the cluster. Services that an agent announces have `/` and their id behind
-   * it.
-   */
+  /** `member/name:port`, unique in the cluster. An agent appends `/` and the service's id. */
   readonly id: string;
   /** Name of the service. */
   readonly name: string;
@@ -26,11 +23,11 @@ export interface Instance<M = Meta> {
   readonly member: string;
   /** IP of that member, unless the service was registered with another address or a host name. */
   readonly host: string;
-  /** 0: a service that an agent announces, and that listens nowhere. */
+  /** Its port. 0 for a service without a port, which only an agent can announce. */
   readonly port: number;
   /** `ownStatus`, but at best 'warning' while its member is suspected or stalled, or `isStale` is set. */
   readonly status: ServiceStatus;
-  /** What its program and its check say, whatever its member looks like. */
+  /** The status according to its program and its check, regardless of its member's status. */
   readonly ownStatus: ServiceStatus;
   /** The tags that it was registered with. */
   readonly tags: readonly string[];
@@ -41,8 +38,8 @@ export interface Instance<M = Meta> {
   /** When it was registered, ms since 1970 by the clock of its machine. */
   readonly since: number;
   /**
-   * Its member seems to be gone. But so many are that this node suspects its own network (docs/services.md).
-   * Or its zone cannot be reached (docs/datacenters.md).
+   * True when the instance may be gone: its zone is unreachable (docs/datacenters.md), or so many members have failed
+   * that this node suspects its own network (docs/edge-cases.md).
    */
   readonly isStale: boolean;
 }

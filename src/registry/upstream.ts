@@ -53,8 +53,8 @@ export interface Call<M = Meta> {
   /** `http://host:port/path`. */
   url(path?: string): string;
   /**
-   * Aborts when the instance's member is declared dead before ok() or failed(), unless another member offers
-   * the same address. Pass it to fetch(): a host that has vanished closes no connection.
+   * Aborts when the instance's member is declared dead before ok() or failed(), unless another member offers the same
+   * address. Pass it to fetch(): a machine that has died closes no connection.
    */
   readonly signal: AbortSignal;
   /** The instance answered. Ends the call, so that it no longer counts as the instance's load. */

@@ -15,7 +15,7 @@ const CALL_COST_BYTES = 1024;
 const QUICK_TRIES = 2;
 const PAUSE_MIN_MS = 5;
 const PAUSE_MAX_MS = 100;
-/** Every so many tries go to the target, in case the hints lead in a circle. */
+/** Every nth try goes to the target, in case the hints form a cycle. */
 const TARGET_TRY = 6;
 
 export interface CallSettings {

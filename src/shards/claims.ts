@@ -136,7 +136,7 @@ export class Claims {
     };
   }
 
-  /** From when on the list of hosts allows a claim. */
+  /** The time from which the list of hosts has been stable long enough for a claim. */
   get #stableAtMs(): number {
     const { lease, presence } = this.#port;
     const { changedMs } = this.#context.hosts;

@@ -20,7 +20,7 @@ const WAIT_STEP_MS = 1000;
 export const RETRY_MS = 1000;
 /** After this many failures of `gain` in a row, other hosts get the work. */
 const FAILURES_MAX = 3;
-/** A job that fails after this time has worked, and begins a new row of failures, ms. */
+/** A job that has run for this long resets its count of consecutive failures, ms. */
 const JOB_WORKED_MS = 300_000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
@@ -75,7 +75,7 @@ export class Copy {
   isStateLost = false;
   /** `gain` has just failed, and is not repeated yet. */
   isResting = false;
-  /** Hosts that have turned it down. Then it is not offered for a while, for the `stays`th time. */
+  /** Hosts that have refused it. It is then not offered for a while; `stays` counts those backoffs. */
   refusedBy: readonly string[] = [];
   isStaying = false;
   stays = 0;
@@ -151,7 +151,7 @@ export class Copies {
     return this.#copies.get(copy.id) === copy;
   }
 
-  /** Two surveys that find the same version know that the shard has not passed through this host. */
+  /** If two surveys see the same version, the shard has not passed through this host between them. */
   version(id: number): number {
     return this.#versions.get(id) ?? 0;
   }

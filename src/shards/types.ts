@@ -54,7 +54,7 @@ export interface InterceptedCall {
   readonly key: string;
   /** Name of the calling member. */
   readonly from: string;
-  /** What the caller's side adds before next() arrives at the owner. Actors name their method in `method`. */
+  /** Headers that the caller's interceptor adds before next() reach the owner. Actors name their method in `method`. */
   readonly headers: Record<string, string>;
 }
 
@@ -65,7 +65,7 @@ export type CallInterceptor = (call: InterceptedCall, next: () => Promise<unknow
 export interface ShardConflict {
   /** The shard. */
   readonly id: number;
-  /** False: one copy was created empty, so no call is in both. True: they split later, as in a handoff. */
+  /** False when one copy started empty, so that no call is in both. True when they diverged later, as in a handoff. */
   readonly hasCommonHistory: boolean;
   /** Reports a part of `loser` that `merge` leaves out. It counts as lost state, and goes to `onLoss`. */
   readonly discard: (state: Uint8Array) => void;
@@ -154,7 +154,7 @@ export interface ShardHostStatus {
   readonly name: string;
   /** 'mismatched': its `count` or `store` differs from the oldest host's. 'silent': it did not answer. */
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
-  /** Why it lacks its shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` or its store does. */
+  /** Why it takes no shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` or its store fails. */
   readonly standby?: 'warming' | 'failing';
   /** Present while this host of actors cannot use its store: the store's error. */
   readonly storeError?: string;
@@ -184,7 +184,10 @@ export interface ShardsStatus {
   readonly isSingleton: boolean;
   /** Number of shards. */
   readonly count: number;
-  /** All hosts see the same hosts and suspect none, and each shard is open only at its target, unless that is failing. */
+  /**
+   * True when all hosts agree on the list of hosts and suspect none of them, and no shard has to move. A shard need not
+   * move to a host that is failing.
+   */
   readonly isSettled: boolean;
   /** Number of shards that are open nowhere. */
   readonly unavailable: number;
@@ -202,13 +205,13 @@ export interface ShardCounters {
   callsFailed: number;
   /** Calls that this host has run. */
   answered: number;
-  /** Shards that this host has created, or reopened after a doubt. */
+  /** Shards that this host has created, or reopened after it found that no other host had taken them. */
   claimed: number;
   /** Shards that it has taken from another host. */
   received: number;
   /** Shards that it has given to another host. */
   handedOver: number;
-  /** Copies that it has ended without a handoff, also those without a state and those abandoned. */
+  /** Shards that it has closed without a handoff, including empty and abandoned ones. */
   dropped: number;
   /** States that it has discarded. Each is in a warning HEARSAY_SHARD_LOST. */
   statesLost: number;

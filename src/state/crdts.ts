@@ -35,8 +35,8 @@ class Part {
 }
 
 /**
- * A counter to which all nodes add (PN-counter). Each process has its own pair of sums, and the value is
- * the total of all. CounterFolds bounds their number.
+ * A counter to which all nodes add (PN-counter). Each process has its own pair of sums, and the value is the total of
+ * all. The sums of former processes are compacted after `retentionMs`.
  */
 export class Counter extends Part {
   /** The sum of all additions that have reached this node. */

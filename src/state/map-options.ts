@@ -26,8 +26,8 @@ export interface MapOptions {
   /** Bounds on keys, values and the whole map. A write beyond them throws ERR_MAP_LIMIT. */
   readonly limits?: Overrides<MapLimits> | undefined;
   /**
-   * Pause between two exchanges with a random member, ms. 0 = this node opens none. Default 10,000. After an
-   * exchange that found differences the next one follows after about a second.
+   * Interval between anti-entropy exchanges with a random member, ms. 0 = this node starts none. Default 10,000. After
+   * an exchange that found differences the next one follows after about a second.
    */
   readonly antiEntropyIntervalMs?: number | undefined;
   /**
@@ -55,11 +55,14 @@ export interface MapOptions {
   readonly clockDriftMaxMs?: number | undefined;
   /** How often nodes compare their tombstones, ms. Default 30,000. */
   readonly certificateIntervalMs?: number | undefined;
-  /** How many members still keep a tombstone after all have seen it. Default 4. */
+  /** How many members keep a dormant copy of a tombstone after all have seen it. Default 4. */
   readonly retentionSites?: number | undefined;
-  /** How long they keep it, and how long the parts of a counter are kept apart, ms. Default seven days. */
+  /**
+   * How long a dormant tombstone is kept, and the age at which the parts of a counter are compacted, ms. Default seven
+   * days.
+   */
   readonly retentionMs?: number | undefined;
-  /** Maximum number of such tombstones that a member keeps. Default 100,000. */
+  /** Maximum number of dormant tombstones that a member keeps (see `retentionSites`). Default 100,000. */
   readonly retentionMax?: number | undefined;
   /**
    * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.

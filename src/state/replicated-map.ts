@@ -69,7 +69,7 @@ export interface Namespace {
   readonly owner: string;
   /** The value in this node's replica; undefined when there is none. */
   get(key: string): Uint8Array | undefined;
-  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is not JSON. */
   getJson(key: string): unknown;
   /** All keys of the namespace, with their values. */
   entries(): IterableIterator<[key: string, value: Uint8Array]>;
@@ -142,7 +142,7 @@ export class ReplicatedMap {
     return this.#get(SPACE.shared, NO_GROUP, key);
   }
 
-  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is not JSON. */
   getJson(key: string): unknown {
     return parsed(this.get(key), this.name, key);
   }

@@ -12,9 +12,9 @@ export interface Consumer {
 }
 
 /**
- * A bounded queue between a producer that cannot wait and a slower consumer: `cluster.events()`,
- * `map.subscribe()`. When it is full, it drops and counts the oldest entry, because newer entries are worth
- * more. A consumer that was waiting when a burst began gets its turn before anything is dropped.
+ * A bounded queue between a producer that cannot wait and a slower consumer: `cluster.events()`, `map.subscribe()`.
+ * When it is full, it drops and counts the oldest entry, because newer entries are worth more. A consumer that is
+ * waiting when a burst begins gets to run before anything is dropped.
  */
 export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;

@@ -1,7 +1,7 @@
 import { asciiOf, bytesOf, textOf } from '../util/bytes.ts';
 import { MsgpackReader, MsgpackWriter, STRUCT } from './msgpack.ts';
 
-/** Pairs of texts that describe a member, such as `{ role: 'web' }`. */
+/** Pairs of strings that describe a member, such as `{ role: 'web' }`. */
 export type Tags = Readonly<Record<string, string>>;
 
 /** First byte of metadata that contains tags. No UTF-8 text begins with it. */

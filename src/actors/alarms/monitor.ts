@@ -6,7 +6,7 @@ import { describeCall, Refusal } from '../wire.ts';
 
 /** An alarm that is this late is reported, ms. A handler and its commit end sooner, with the default `timeoutMs`. */
 const OVERDUE_MS = 10_000;
-/** A failure is shown until this long after its retry was due, by when that has failed too or succeeded, ms. */
+/** A failure stays visible for this long after its retry was due, ms. By then the retry has ended. */
 const RETRY_SHOWN_MS = 5000;
 
 /** What operators see of the alarms of one host. */

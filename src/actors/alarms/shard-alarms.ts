@@ -3,7 +3,7 @@ import type { Effect } from '../invoke.ts';
 import type { NextAlarm } from '../store.ts';
 import type { AlarmMonitor } from './monitor.ts';
 
-/** A host keeps the alarms of this much future in memory, ms. A poll may fail once without making one late. */
+/** A host keeps the alarms that are due within this time in memory, ms. So one failed poll delays no alarm. */
 export const HORIZON_MS = 5000;
 
 /** What the alarms of a shard need from their host. */

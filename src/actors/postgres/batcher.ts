@@ -10,12 +10,12 @@ import {
   rollbackCode,
 } from './pool.ts';
 
-/** Maximum number of operations of one statement, and the length of their states from which it takes no more. */
+/** Limits of one statement: the number of its operations, and the total length of their states. */
 export const BATCH_OPERATIONS_MAX = 256;
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 /** How often waiting operations are checked, ms. */
 const TICK_MS = 50;
-/** Statements at a time while they are quick. Fewer and larger ones cost both sides less; slow ones do not count. */
+/** Maximum number of concurrent statements, not counting slow ones. Fewer, larger statements cost less. */
 const LANES = 2;
 /** A conflict is retried at once this often, and then after a pause that doubles up to the limit, ms. */
 const QUICK_TRIES = 3;

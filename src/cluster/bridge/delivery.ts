@@ -41,7 +41,7 @@ export interface Delivery {
   readonly delivered: number;
   /** Members that did not answer. */
   readonly silent: number;
-  /** Members that cannot acknowledge the message: members of memberlist and Serf, and of older versions. */
+  /** Members that cannot acknowledge the message: those that run memberlist or Serf, for example. */
   readonly unconfirmed: number;
   /** Names of silent members, at most 16. */
   readonly silentNames: readonly string[];

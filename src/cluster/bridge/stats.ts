@@ -9,7 +9,7 @@ import type { EventStats } from './event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */
 export interface ClusterStats {
-  /** Which kernels run: the native addon, or their TypeScript versions. */
+  /** Whether the native addon or the TypeScript implementation runs. */
   readonly backend: 'native' | 'js';
   /** The UDP socket: `node:dgram`, the addon's batched one, or that of the option `transport`. */
   readonly packets: 'dgram' | 'batched' | 'custom';

@@ -35,11 +35,11 @@ export interface Conflict {
   readonly other: string;
 }
 
-/** How far a long broadcast is, which travels in parts. */
+/** The progress of a long broadcast, which travels in parts. */
 export interface BroadcastProgress {
-  /** Name of the member that sends it; the sender hears of it too. */
+  /** Name of the sender, which gets these events too. */
   readonly from: string;
-  /** Bytes that are here; at the sender those that have gone out. */
+  /** Bytes received so far, or at the sender, bytes sent. */
   readonly done: number;
   /** Bytes in all. */
   readonly size: number;
@@ -78,7 +78,7 @@ export interface ClusterEventMap {
   message: [message: Message];
   /** An event from one of the program's own layers. */
   layer: [message: LayerMessage];
-  /** A broadcast of more than 64 KiB is under way, here or to others. At most ten in a second. */
+  /** This node is sending or receiving a broadcast of more than 64 KiB. Emitted at most ten times a second. */
   progress: [progress: BroadcastProgress];
   /** A member's process answers, but its application thread is blocked. */
   stall: [member: Member];
@@ -87,7 +87,7 @@ export interface ClusterEventMap {
   /** Two live processes have the same name. */
   conflict: [conflict: Conflict];
   /**
-   * No member of our zone can reach this one any more. Its members keep their last status. Only nodes with a
+   * No member of our zone can reach the named zone any more. Its members keep their last status. Only nodes with a
    * `zone` get this event.
    */
   zoneUnreachable: [zone: string];

@@ -182,7 +182,7 @@ export class ClusterAdmin {
 
   /**
    * The latest suspicion of `suspect` as `member` saw it. If its only step is `failed`, ask that step's `by` next.
-   * undefined: the member remembers none, does not answer, or runs an older release.
+   * Resolves with undefined when the member remembers none or does not answer.
    */
   async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
     const name = targetArgument('suspect', suspect);

@@ -35,8 +35,8 @@ const VERIFY_MS = 5000;
 
 export interface RestoreResult extends RestoredSnapshot {
   /**
-   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when that cannot
-   * be known: no member with a memory of that time has answered, so deleted keys may be back.
+   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when that cannot be known:
+   * no member that knows the deletions since then has answered, so deleted keys may be back.
    */
   readonly isVerified: boolean;
 }
@@ -74,9 +74,9 @@ export interface ClusterMapEvents {
  * services.on('change', ({ type, key }) => console.log(type, key));
  * ```
  *
- * Reading and writing are synchronous and wait for nobody. Other members get a write within some tenths of a
- * second. Writes that get lost, in a partition or a restart, are found later by comparing. Values are bytes;
- * texts are written as UTF-8.
+ * Reads and writes are local and synchronous. Other members get a write within some tenths of a
+ * second. Writes that get lost, in a partition or a restart, are repaired by anti-entropy. Values are bytes;
+ * strings are written as UTF-8.
  */
 export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #map: ReplicatedMap;
@@ -118,7 +118,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.get(key);
   }
 
-  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is not JSON. */
   getJson(key: string): unknown {
     return this.#map.getJson(key);
   }
@@ -151,9 +151,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.entries(options);
   }
 
-  /**
-   * All values with their writers, for people who look into the map. They are valid until the map changes.
-   */
+  /** All values with their writers, for inspection. They are valid until the map changes. */
   records(): IterableIterator<MapRecord> {
     return this.#map.records();
   }
@@ -207,10 +205,10 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write.
-   * It is called on every node where both values meet, and 'conflict' is emitted too. The last writer has
-   * won. If the handler returns a value, the node whose write has lost writes it once, in place of both. If
-   * that node is gone, nobody does.
+   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write. It is
+   * called on every node where both values meet, and 'conflict' is emitted too. The last writer has won. If the handler
+   * returns a value, the node whose write lost replaces both values with it. If that node is gone, the result is
+   * ignored.
    */
   onConflict(handler: ConflictHandler | undefined): void {
     this.#handler = handler;

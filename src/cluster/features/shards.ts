@@ -38,7 +38,7 @@ export interface ShardCallOptions {
   readonly timeoutMs?: number | undefined;
   /** Stops waiting: with ERR_ABORTED if the call did not run, and otherwise with ERR_OUTCOME_UNKNOWN. */
   readonly signal?: AbortSignal | undefined;
-  /** Metadata for `answer` and the owner's interceptors. An owner of an earlier release gets none. */
+  /** Metadata for `answer` and the owner's interceptors. A host that has just joined may get none. */
   readonly headers?: CallHeaders | undefined;
 }
 
@@ -61,18 +61,18 @@ abstract class Owned {
   }
 
   /**
-   * Resolves when all hosts see the same hosts, and each shard is open only at its target. Below the quorum
-   * it waits. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose `count` or `store` differs
-   * from that of the oldest host.
+   * Resolves when all hosts agree on the list of hosts, and each shard is open only on the host that should own it. It
+   * also waits for the quorum, so use ready() as a readiness check. Rejects with ERR_ABORTED, and with
+   * ERR_CONFIG_INVALID on a host whose `count` or `store` differs from that of the oldest host.
    */
   settled(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('settled', options);
   }
 
   /**
-   * Resolves when a deployment may go on: the other hosts know this one, and it has opened its shards. Below
-   * the quorum it does not wait for shards, so that the next host can start. It warns after 10 s, and
-   * rejects as settled() does.
+   * The readiness check of a host. Resolves when the other hosts know this one and it has opened its shards. With fewer
+   * hosts than the quorum it resolves without shards, so that the next host can start. It warns after 10 s, and rejects
+   * with the same errors as settled().
    */
   ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('ready', options);
@@ -94,9 +94,9 @@ abstract class Owned {
   }
 
   /**
-   * Hands the shards of this host over, for good. The member can still call. cluster.leave() does this
-   * first. The remaining shards are dropped when no other host is left, or after `timeoutMs` (0 = no limit).
-   * By default it goes on until no shard has moved for 30 s.
+   * Hands this host's shards to other hosts, and takes none afterwards. The member can still make calls.
+   * cluster.leave() does this first. The remaining shards are dropped when no other host is left, or after `timeoutMs`
+   * (0 = no limit). By default it gives up only when no shard has moved for 30 s.
    */
   async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<Drained> {
     const given = optionsArgument(options, { timeoutMs: MS }).timeoutMs;

@@ -21,10 +21,11 @@ export interface ZoneInfo {
   /** The last round trip to it, ms. The three oldest members of a zone measure it. */
   readonly roundTripMs: number | undefined;
   /**
-   * 0 while our zone and this one have the same list of members. Otherwise the time since they last had, ms.
+   * 0 while our zone and this one have the same list of members. Otherwise the time since the lists were last equal,
+   * ms.
    */
   readonly lagMs: number | undefined;
-  /** What the three oldest members of our zone send there and get from there. */
+  /** The traffic between our zone's relays and that zone. */
   readonly traffic: ZoneLinkTraffic | undefined;
 }
 

@@ -119,8 +119,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   /**
-   * Resolves when a core member has taken the leaf, or after 5 s; then it goes on trying. (With `requireJoin:
-   * true` it rejects with ERR_JOIN_FAILED instead.) Rejects with ERR_CONFIG_INVALID, ERR_RESOLVE_FAILED,
+   * Resolves when a core member has accepted the leaf. Without one it resolves after 5 s, and keeps trying. (With
+   * `requireJoin: true` it rejects with ERR_JOIN_FAILED instead.) Rejects with ERR_CONFIG_INVALID, ERR_RESOLVE_FAILED,
    * ERR_NAME_CONFLICT, ERR_BIND_FAILED or ERR_ABORTED.
    */
   static async start(options: LeafOptions<Seeds>): Promise<Leaf> {

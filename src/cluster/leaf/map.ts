@@ -7,8 +7,8 @@ import { type LeafRequest, parseMixed, piecesOf } from './request.ts';
 export type AskCore = (request: LeafRequest, data?: Uint8Array) => Promise<Uint8Array>;
 
 /**
- * A replicated map (docs/maps.md) as a leaf sees it: each call asks a core member. The program of the core
- * members must have opened the map.
+ * A replicated map (docs/maps.md) as a leaf sees it: each call asks a core member. Some member must have opened the
+ * map.
  */
 export class LeafMap {
   /** Name of the map. */

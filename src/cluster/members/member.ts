@@ -36,7 +36,7 @@ export interface Member {
   readonly incarnation: number;
   /**
    * When its process called Cluster.start(), ms since 1970 by the clock of its machine. It distinguishes a restarted
-   * process from its predecessor. Absent for members of memberlist, Serf and older releases.
+   * process from its predecessor. Absent if the member does not announce it, as with memberlist and Serf.
    */
   readonly startedAt?: number;
   /** Metadata that the member has set, at most 512 bytes. */
@@ -47,8 +47,8 @@ export interface Member {
    */
   readonly tags: Tags;
   /**
-   * Its process answers probes, but its application thread is blocked (a busy event loop). This is no
-   * suspicion, because the process is running. Only hearsay members can report it; false for others.
+   * Its process answers probes, but its application thread is blocked (a busy event loop). The member is not suspected,
+   * because its process is running. Only hearsay members can report it; false for others.
    */
   readonly stalled: boolean;
   /** True for a hearsay node. It understands more than the messages of memberlist. */

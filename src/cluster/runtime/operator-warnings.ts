@@ -61,7 +61,7 @@ export class OperatorWarnings {
   /** True while no seed has answered, although one was asked. */
   #isWaiting = false;
   #nextLookMs = 0;
-  /** Dropped messages at the last warning about them. */
+  /** The count of dropped messages when the last warning was given. */
   #dropped = 0;
   /** The last rejected sender at our last check, by REJECT code. */
   readonly #rejected: (Address | undefined)[] = [];

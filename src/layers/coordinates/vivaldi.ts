@@ -9,7 +9,7 @@ export interface Coordinate {
   readonly vec: readonly number[];
   /** How unsure the member is of its own coordinate: 0 to 1.5. */
   readonly error: number;
-  /** Time that every way to this member takes in addition, s: that of its own network connection. */
+  /** The latency of the member's access link, which adds to every round trip, in seconds. */
   readonly height: number;
   /** Correction from recent measurements, s. */
   readonly adjustment: number;

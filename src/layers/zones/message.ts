@@ -27,7 +27,7 @@ export interface ZoneLinkReport {
   readonly linkEpoch: number;
   /** The last round trip, ms; undefined before the first one. */
   readonly roundTripMs: number | undefined;
-  /** 0 while both zones have the same list of members. Otherwise the time since they last had, ms. */
+  /** 0 while both zones have the same list of members. Otherwise the time since the lists were last equal, ms. */
   readonly lagMs: number;
   /** Bytes since the start of the relay. */
   readonly sent: number;

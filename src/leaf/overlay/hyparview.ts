@@ -80,7 +80,7 @@ export const VIEW_SETTINGS: ViewSettings = {
 
 /** A neighbour that was silent for so many heartbeats has failed. */
 const SILENT_HEARTBEATS = 3;
-/** How many of our neighbours others can replace in a second, however many ask. */
+/** Maximum number of our neighbours that requests from other members may replace per second. */
 export const REPLACED_PER_SECOND = 10;
 /** Lists of members that we send to others in a second. */
 export const LISTS_PER_SECOND = 20;

@@ -17,7 +17,7 @@ export interface SuspicionRecord {
   readonly shortestMs: number;
   /** How the suspicion ended, or that it is still running. */
   readonly outcome: SuspicionOutcome;
-  /** True when an observed crash has ended it, not a timeout. Versions up to 0.2.0 do not report it. */
+  /** True when an observed crash has ended it, not a timeout. Absent if the member does not report it. */
   readonly hasCrashed?: boolean;
   readonly steps: SuspicionStep[];
 }

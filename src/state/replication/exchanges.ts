@@ -33,7 +33,7 @@ const PACKET_HEAD_BYTES = 9;
 /** The problem of an exchange with a member that does not have the map. */
 export const NO_MAP = 'the other side does not have the map';
 
-/** Direction of the records: 'pull' = to the opener, 'push' = from it. */
+/** Direction of the records: 'pull' = to the node that started the exchange, 'push' = from it. */
 export type ExchangeMode = 'pushPull' | 'push' | 'pull';
 
 /** The result of an exchange with one member. */

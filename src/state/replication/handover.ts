@@ -10,7 +10,7 @@ export interface HandoverRequest {
   readonly idleMs: number;
   /** False when the cluster has no other live member, which might be about to announce the map. */
   hasCompany(): boolean;
-  /** `isTaken`: another member has all that we have. */
+  /** `isTaken` is true when another member has all records of this replica. */
   done(isTaken: boolean): void;
 }
 

@@ -31,7 +31,7 @@ export interface CertificateOptions {
   readonly retentionMs: number;
 }
 
-/** What one node has: the sum of all its tombstones up to a time. */
+/** A checksum of one node's tombstones up to a given time. */
 interface Horizon {
   readonly untilMs: number;
   readonly sum: RangeSum;

@@ -57,7 +57,7 @@ export class CounterFolds {
     return key;
   }
 
-  /** True when a fold that we hold contains this record of a counter. */
+  /** True when this record of a counter is already included in a compacted sum (a fold) of this replica. */
   contains(entry: StateEntry, { group, rest }: RecordKey): boolean {
     const fold = this.#folds.get(latin1(group));
     if (fold === undefined || entry.kind !== KIND.value) return false;
