@@ -12,6 +12,9 @@ const QUIET_MS = 100;
 /** Queries whose index is remembered, besides those that a client is waiting on. */
 export const QUERIES_KEPT = 4096;
 
+/** Ends a subject, so that as a prefix it matches only itself. A key that contains it costs a needless read at worst. */
+const END = '\0';
+
 /** What a client asks for. */
 export interface BlockingQuery<T = unknown> {
   /** What the answer depends on, such as `service/web`. */
@@ -59,6 +62,8 @@ export const BLOCKING = {
 export class BlockingQueries {
   readonly #clock: Clock;
   readonly #topics = new Map<string, Topic>();
+  /** The topics that clients wait on, by what they depend on. */
+  readonly #watched = new PrefixIndex<Topic>();
   /** What has changed and was not looked at. */
   readonly #changed = new Set<string>();
   /** Counts what was noticed. Until it grows, nothing is read again. */
@@ -88,18 +93,10 @@ export class BlockingQueries {
   }
 
   #look(): void {
-    const changed = new Set(this.#changed);
+    const affected = new Set<Topic>();
+    for (const what of this.#changed) this.#watched.match(what + END, (topic) => affected.add(topic));
     this.#changed.clear();
-    const byPrefix = new PrefixIndex<Topic>();
-    for (const topic of this.#topics.values()) {
-      if (topic.waiting.size === 0) continue;
-      const { subjectWhenEmpty, isPrefix } = topic.blockingQuery;
-      const subject =
-        subjectWhenEmpty !== undefined && isEmptyList(topic) ? subjectWhenEmpty : topic.blockingQuery.subject;
-      if (isPrefix) byPrefix.add(subject, topic);
-      else if (changed.has(subject)) this.#refresh(topic);
-    }
-    for (const what of changed) byPrefix.match(what, (topic) => this.#refresh(topic));
+    for (const topic of affected) this.#refresh(topic);
   }
 
   #topic<T>(blockingQuery: BlockingQuery<T>): Topic {
@@ -148,10 +145,13 @@ export class BlockingQueries {
   }
 
   #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
+    // It stays the same while anybody waits, because a changed answer wakes all.
+    const prefix = watchedPrefixOf(topic);
+    this.#watched.add(prefix, topic);
     return new Promise((resolve) => {
       const finish = (): void => {
         cancel();
-        topic.waiting.delete(finish);
+        if (topic.waiting.delete(finish) && topic.waiting.size === 0) this.#watched.delete(prefix, topic);
         resolve(answerOf(topic));
       };
       const cancel = this.#clock.after(waitMs, finish);
@@ -159,6 +159,11 @@ export class BlockingQueries {
       caller.onGone = finish;
     });
   }
+}
+
+function watchedPrefixOf(topic: Topic): string {
+  const { subject, subjectWhenEmpty = subject, isPrefix } = topic.blockingQuery;
+  return (isEmptyList(topic) ? subjectWhenEmpty : subject) + (isPrefix ? '' : END);
 }
 
 export function isEmptyList({ body }: { readonly body: Uint8Array }): boolean {

@@ -40,6 +40,21 @@ describe('blocking queries', () => {
     expect(Number(indexOf(await next))).toBeGreaterThan(Number(index));
   });
 
+  test('a change touches only the queries that depend on it', async () => {
+    const touched = new Set<string>();
+    const wanted = { 'kv/a': false, 'kv/a/1': false, 'kv/a/10': false, 'kv/': true, 'kv/a/': true, 'kv/b/': true };
+    for (const [subject, isPrefix] of Object.entries(wanted)) {
+      const get = (target, field) => touched.add(subject) && target[field];
+      const query = new Proxy({ subject, isPrefix, read: () => value }, { get });
+      const send = (text: string) => queries.answer({ query: new URLSearchParams(text), caller: new Caller() }, query);
+      void send(`index=${indexOf(await send(''))}`);
+    }
+    touched.clear();
+    queries.notice('kv/a/1');
+    await clock.pass(200);
+    expect([...touched].sort()).toEqual(['kv/', 'kv/a/', 'kv/a/1']);
+  });
+
   test('an old index, and one of another agent, gets an answer at once', async () => {
     const index = indexOf(await ask(''));
     value = 'two';
