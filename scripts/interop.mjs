@@ -19,6 +19,8 @@ const RELEASED = '628c7aa1';
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
 const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
+const NEWEST_NODE = { platform: 'linux-64', version: '26.10.0', program: 'bin/node' };
+const WINDOWS_NODE = { platform: 'win-64', version: '22.22.2', program: 'node.exe' };
 const CONSUL_TEMPLATE = 'github.com/hashicorp/consul-template@v0.41.1';
 const REDIS = 'redis-server=8.8.0';
 const LIKE_MACOS = [process.execPath, '--import', './scripts/typescript.mjs', 'scripts/like-macos.ts'];
@@ -73,6 +75,20 @@ const SUITES = {
   restarts: {
     isLong: true,
     prepare: () => ({ CONSUL_TEMPLATE: installGo(CONSUL_TEMPLATE), CONSUL_PROMETHEUS: installPrometheusWithConsul() }),
+  },
+  flags: { isLong: true, prepare: () => ({ NEWEST_NODE: installNode(NEWEST_NODE) }) },
+  platforms: {
+    isLong: true,
+    wrapper: isolation,
+    prepare() {
+      findProgram('wine');
+      return {
+        WINDOWS_NODE: installNode(WINDOWS_NODE),
+        ARM_NODE: unpackArmNode(),
+        NEWEST_NODE: installNode(NEWEST_NODE),
+        TOOLS: installPackages('tools'),
+      };
+    },
   },
   sockaddr: {
     prepare() {
@@ -323,17 +339,35 @@ function unpackHaproxy() {
 
 /** Installs packages, each `name=version`, and returns the folder of their programs. */
 function installFromConda(name, packages) {
-  const programs = join(OUT, name, 'bin');
-  const isThere = () => packages.every((one) => existsSync(join(programs, one.split('=')[0])));
+  const programs = packages.map((one) => join('bin', one.split('=')[0]));
+  return join(createConda(name, packages, programs), 'bin');
+}
+
+function installNode({ platform, version, program }) {
+  return join(createConda(`node-${platform}`, [`nodejs=${version}`], [program], ['--platform', platform]), program);
+}
+
+/** Returns the folder of an environment with these packages, which bring `files`. */
+function createConda(name, packages, files, flags = []) {
+  const folder = join(OUT, name);
+  const isThere = () => files.every((file) => existsSync(join(folder, file)));
   const conda = CONDAS.find(which);
   if (conda && !isThere()) {
     note(`installing ${packages.join(', ')} from conda-forge`);
     const from = ['--override-channels', '-c', 'conda-forge', ...packages];
-    run(conda, ['create', '-y', '-q', '-p', join(OUT, name), ...from], { stdio: 'ignore' });
+    run(conda, ['create', '-y', '-q', '-p', folder, ...flags, ...from], { stdio: 'ignore' });
   }
-  if (isThere()) return programs;
+  if (isThere()) return folder;
   const why = conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
   throw new Unavailable(`${packages.join(', ')}: ${why}`);
+}
+
+/** Returns the command that runs it, as JSON. */
+function unpackArmNode() {
+  const args = ['--import', './scripts/typescript.mjs', 'scripts/arm64-system.ts'];
+  const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
+  if (status !== 0) throw new Unavailable('qemu-user or Node for arm64 could not be fetched');
+  return stdout;
 }
 
 /** Debian's Prometheus lacks Consul service discovery. */
