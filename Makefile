@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -162,6 +162,9 @@ alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, a
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
+watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (a minute; ARGS=--data-dir)
+	@$(NODE_TS) bench/watchers.ts $(ARGS)
+
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
 	@$(NODE_TS) bench/fast/detection.ts $(ARGS)
 
@@ -208,6 +211,10 @@ native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeS
 
 prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the package serves (installs a compiler below out/)
 	@node scripts/prebuilds.mjs $(ARGS)
+
+platforms: build ## The packed package on Windows under Wine and on arm64 under qemu-user (Debian on x64; 10 minutes)
+	@node scripts/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
+	@CI=true node scripts/interop.mjs platforms
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres
