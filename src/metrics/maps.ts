@@ -1,6 +1,8 @@
-import type { MapUsage } from '../state/replicated-map.ts';
+import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import { counter, gauge } from './metric.ts';
 import type { Metric } from './text.ts';
+
+type MapUsage = NonNullable<ClusterStats['maps']>[number];
 
 /** Maps with series of their own. A program may open one for each tenant, so the fullest come first. */
 export const MAPS_MAX = 256;
