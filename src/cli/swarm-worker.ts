@@ -4,6 +4,7 @@ import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runCutTrial } from '../sim/trial/cut-trial.ts';
 import { runDetectorTrial } from '../sim/trial/detector-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
+import { runOverloadTrial } from '../sim/trial/overload-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
 import { runSoakTrial } from '../sim/trial/soak-trial.ts';
@@ -21,6 +22,7 @@ export const TRIALS = {
   cuts: runCutTrial,
   changes: runChangeTrial,
   detector: runDetectorTrial,
+  overload: runOverloadTrial,
   shards: runShardTrial,
   actors: runActorTrial,
 } as const;

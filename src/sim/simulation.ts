@@ -31,6 +31,7 @@ import { resolveSeeds } from './node/sim-seeds.ts';
 import { type Outside, SimWorld } from './node/sim-world.ts';
 import type { NodeOptions, SimulationOptions } from './options.ts';
 import { Flow } from './time/flow.ts';
+import { COST_US, type CpuBudget, packetCostUs, SharedCpu } from './time/shared-cpu.ts';
 import { Timeline } from './time/timeline.ts';
 
 /**
@@ -132,7 +133,10 @@ export class Simulation {
       send: (from, to, bytes) => this.#send(from, to, bytes),
       connect: (from, to, timeoutMs, done) => this.#streams.connect(from, this.#nodeAt(to), timeoutMs, done),
       onEvent: (node, event) => this.#onEvent(node, event),
-      onTurnEnd: (node) => this.#agreement.update(node),
+      onTurnEnd: (node) => {
+        node.cpu?.charge(COST_US.turn);
+        this.#agreement.update(node);
+      },
     };
   }
 
@@ -351,6 +355,17 @@ export class Simulation {
   }
 
   /**
+   * Lets the present nodes share this many cores, or a fraction of one. Each turn of an engine, each packet and each write
+   * to a stream then takes time, in which the other nodes wait. Change `cores` of the result to overload the cluster.
+   */
+  shareCpu(cores: number): CpuBudget {
+    if (!(cores > 0)) throw new HearsayError('ERR_ARGUMENT_INVALID', `cores: expected a number above 0, got ${cores}`);
+    const cpu = new SharedCpu(this.#timeline, cores);
+    for (const node of this.nodes.values()) node.cpu = cpu;
+    return cpu;
+  }
+
+  /**
    * Cuts these nodes off from all others until the returned function is called. Throws ERR_ARGUMENT_INVALID
    * for an unknown node.
    */
@@ -494,6 +509,7 @@ export class Simulation {
   }
 
   #send(from: SimNode, to: Address, bytes: Uint8Array): void {
+    from.cpu?.charge(packetCostUs(bytes));
     this.packetsSent++;
     this.bytesSent += bytes.length;
     from.traffic.packetsSent++;

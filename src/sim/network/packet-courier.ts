@@ -1,11 +1,13 @@
 import type { Address } from '../../util/address.ts';
 import type { SimNode } from '../node/sim-node.ts';
-import type { Step, Timeline } from '../time/timeline.ts';
+import { packetCostUs } from '../time/shared-cpu.ts';
+import type { Processor, Step, Timeline } from '../time/timeline.ts';
 import type { Network } from './network.ts';
 import { PacketPool } from './packet-pool.ts';
 
 /** A node or a leaf. */
 export type Station = Pick<SimNode, 'name' | 'address' | 'traffic' | 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'> & {
+  readonly cpu?: Processor | undefined;
   readonly driver: Pick<SimNode['driver'], 'addPacket' | 'handlePackets'>;
 };
 
@@ -78,6 +80,7 @@ export class PacketCourier {
     for (let next: Arrival | undefined = arrival; next !== undefined; next = this.#timeline.also(next, isArrival)) {
       node.traffic.packetsReceived++;
       node.traffic.bytesReceived += next.bytes.length;
+      node.cpu?.charge(packetCostUs(next.bytes));
       node.driver.addPacket(next.from, next.bytes);
       this.#free(next);
     }

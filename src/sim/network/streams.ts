@@ -2,6 +2,7 @@ import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { SimNode } from '../node/sim-node.ts';
+import { COST_US } from '../time/shared-cpu.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { Network } from './network.ts';
 
@@ -136,6 +137,7 @@ class SimStream implements StreamConnection {
 
   write(bytes: Uint8Array, sent?: () => void): void {
     if (this.#isEnded) return;
+    this.#node.cpu?.charge(COST_US.streamWrite + 2 * COST_US.byte * bytes.length);
     const length = this.#isBreaking ? bytes.length >> 1 : bytes.length;
     for (let at = 0; at < length; at += PIECE_BYTES) this.#send(bytes.subarray(at, Math.min(length, at + PIECE_BYTES)));
     if (this.#isBreaking) this.reset();

@@ -14,6 +14,7 @@ import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { Prng } from '../../util/prng.ts';
+import type { Processor } from '../time/timeline.ts';
 
 /** 14 November 2023, 22:13:20 UTC. */
 const WALL_EPOCH_MS = 1_700_000_000_000;
@@ -49,6 +50,8 @@ export class SimNode {
   pausedUntilMs = 0;
   /** CPU time for each step, ms. */
   stepMs = 0;
+  /** @internal Set while it shares a CPU with the other nodes. */
+  cpu: Processor | undefined;
   /** @internal When the engine has to be called, on the node's clock. */
   dueMs = -1;
   /** @internal Used by Agreement: the node knows the right number of alive members. */

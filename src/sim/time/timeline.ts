@@ -9,6 +9,16 @@ export interface Process {
   readonly life: number;
   pausedUntilMs: number;
   readonly stepMs: number;
+  /** undefined: it has a CPU of its own, on which its work takes no time. */
+  readonly cpu?: Processor | undefined;
+}
+
+/** A CPU for which processes compete. */
+export interface Processor {
+  /** False when the step has to wait. It is then put on the timeline again when its process runs. */
+  admits(step: Step): boolean;
+  /** Counts work of the process that runs, in µs of one core. */
+  charge(us: number): void;
 }
 
 /** Something that happens to a node at a certain time, if the node has not restarted. */
@@ -89,6 +99,7 @@ export class Timeline {
         heap.push(node.pausedUntilMs, step);
         continue;
       }
+      if (node.cpu?.admits(step) === false) continue;
       if (node.stepMs > 0) node.pausedUntilMs = nextMs + node.stepMs;
       this.steps++;
       step.run();

@@ -1,0 +1,68 @@
+import type { Process, Processor, Step, Timeline } from './timeline.ts';
+
+/** What the work of a node costs on one core, in µs. These are about the figures of the load test. A write to a
+ * stream includes the work of its reader. */
+export const COST_US = { turn: 10, packet: 10, byte: 0.01, streamWrite: 100 } as const;
+
+/** For the sender of a datagram, and again for its receiver. */
+export const packetCostUs = ({ length }: Uint8Array): number => COST_US.packet + COST_US.byte * length;
+
+/** Long enough for the steps that are due now to run first, ms. */
+const AFTERWARDS_MS = 1e-6;
+
+/** A budget of CPU time that the nodes of a simulation share. */
+export interface CpuBudget {
+  /** How many cores there are, also a fraction of one. It may be changed at any moment. */
+  cores: number;
+  /** CPU time that the nodes have used, ms of one core. */
+  readonly usedMs: number;
+}
+
+/**
+ * Runs processes in turn, as the threads of one machine do. Each handles everything that has waited for it, and the next
+ * one starts when the cost of that has passed. So under overload timers fire late and packets are read late, and none
+ * is lost.
+ */
+export class SharedCpu implements CpuBudget, Processor {
+  cores: number;
+  usedMs = 0;
+  readonly #timeline: Timeline;
+  /** The run queue. */
+  readonly #waiting = new Map<Process, Step[]>();
+  readonly #self: Process = { isUp: true, life: 0, pausedUntilMs: 0, stepMs: 0 };
+  #running: Process | undefined;
+  #isBusy = false;
+
+  constructor(timeline: Timeline, cores: number) {
+    this.#timeline = timeline;
+    this.cores = cores;
+  }
+
+  charge(us: number): void {
+    this.usedMs += us / 1000;
+  }
+
+  admits(step: Step): boolean {
+    if (step.node === this.#running) return true;
+    const steps = this.#waiting.get(step.node);
+    if (steps) steps.push(step);
+    else this.#waiting.set(step.node, [step]);
+    if (!this.#isBusy) this.#runNext();
+    return false;
+  }
+
+  #runNext(): void {
+    const next = this.#waiting.entries().next().value;
+    this.#isBusy = next !== undefined;
+    if (next === undefined) return;
+    const [node, steps] = next;
+    const beforeMs = this.usedMs;
+    this.#waiting.delete(node);
+    this.#running = node;
+    for (const step of steps) this.#timeline.in(0, step);
+    this.#timeline.at(AFTERWARDS_MS, this.#self, () => {
+      this.#running = undefined;
+      this.#timeline.at((this.usedMs - beforeMs) / this.cores, this.#self, () => this.#runNext());
+    });
+  }
+}
