@@ -54,7 +54,7 @@ const graphs = {
   choosing,
   architecture,
   'member-states': memberStates,
-  'ring-probe': ringProbe,
+  detector,
   gossip: gossipOverview,
 };
 const names = [...Object.keys(graphs), ...Object.keys(plots)];
@@ -178,16 +178,20 @@ function parts() {
     "driver" -> "others" [dir=both, label="  UDP, TCP  "] }`;
 }
 
-async function ringProbe() {
-  const { NEXT } = await import('../modules/protocol/detector/stages.js');
-  const edges = Object.entries(NEXT).flatMap(([stage, row]) =>
-    [...new Set(Object.values(row))].map((next) => {
-      const evidence = Object.keys(row).filter((one) => row[one] === next);
-      return `"${stage}" -> "${next}" [label="  ${evidence.length > 3 ? 'no ack' : evidence.join(', ')}  "]`;
-    }),
-  );
-  const verdicts = ['acquit', 'abstain', 'accuse'].map((name) => `"${name}" [fillcolor="#eceff1", color="#546e7a"]`);
-  return `digraph { ${STYLE} label="Source: NEXT in src/protocol/detector/stages.ts"; ${verdicts.join(';')}; { rank=sink; acquit; abstain; accuse }; ${edges.join(';')} }`;
+async function detector() {
+  const { ANY, STATE_MACHINES } = await import('../modules/protocol/detector/transitions.js');
+  const clusters = STATE_MACHINES.map((machine, i) => {
+    const stages = new Set(machine.transitions.flatMap(({ from, to }) => [from, to]));
+    const nodes = [...stages].map((stage) => {
+      if (stage === ANY) return `"${i} ${stage}" [label="any stage", style="rounded,dashed"]`;
+      return `"${i} ${stage}" [label="${stage}"${machine.isFinal(stage) ? ', fillcolor="#eceff1", color="#546e7a"' : ''}]`;
+    });
+    const edges = machine.transitions.map(
+      ({ from, event, to }) => `"${i} ${from}" -> "${i} ${to}" [label=" ${event} "]`,
+    );
+    return `subgraph cluster_${i} { label="${machine.name}"; labelloc=t; fontsize=14; color="#bbbbbb"; ${[...nodes, ...edges].join(';')} }`;
+  });
+  return `digraph { ${STYLE} pack=16; packmode="array_t2"; label="Source: src/protocol/detector/transitions.ts"; ${clusters.join(' ')} }`;
 }
 
 async function houseRules() {

@@ -33,7 +33,7 @@ export const BUGS = [
     name: 'late-timer',
     what: 'the timer of a suspicion is not cancelled when the member refutes it',
     file: 'src/protocol/detector/suspicions.ts',
-    from: '    this.#context.timers.cancel(suspicion.token);\n    this.#context.timers.cancel(suspicion.remindToken);\n    this.#running[slot] = undefined;',
+    from: "    this.#context.timers.cancel(running.endToken);\n    this.#context.timers.cancel(running.stepToken);\n    this.#investigations.remove('suspicion', running);",
     to: '',
   },
   {
@@ -183,7 +183,7 @@ export const BUGS = [
     name: 'ignored-veto',
     what: 'an ack that a voter forwards does not count',
     file: 'src/protocol/detector/majority-poll.ts',
-    from: 'if (isAck && !this.#hasCrashed) this.witness = voter;',
+    from: 'if (isAck && !this.#hasCrashed) this.vetoer = voter;',
     to: 'if (isAck && !this.#hasCrashed) return;',
     trial: 'detector',
   },

@@ -78,7 +78,8 @@ class Intake {
     const bool is_ping = plain[0] == message::ping;
     if (const auto digest = is_ping ? board.renew(row, now_ms, datagram, plain) : std::nullopt)
       return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_news;
-    if (table->rows().word(table::absorbs) == 0 || (pings_only && !is_ping)) return Outcome::passed_on;
+    const uint32_t allowed = table->rows().word(table::absorbs);
+    if (is_ping ? (allowed & absorb::pings) == 0 : allowed == 0 || pings_only) return Outcome::passed_on;
     store(codec::packetsOffset + packet::offset, kInbox);
     store(codec::packetsOffset + packet::length, static_cast<uint32_t>(plain.size()));
     const uint32_t count = codec_.index(1);

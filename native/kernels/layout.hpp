@@ -144,7 +144,7 @@
   X(user, 8) X(compress, 9) X(nack, 11) X(hasCrc, 12) X(rumor, 200) X(layer, 204)
 
 #define HEARSAY_EXT(X) \
-  X(stalled, 2) X(fast, 16) X(state, 32) X(sequenceShift, 8)
+  X(stalled, 2) X(fast, 16) X(state, 32) X(pauseShift, 6) X(sequenceShift, 8)
 
 #define HEARSAY_EVIDENCE(X) \
   X(confirmed, 32)
@@ -169,6 +169,9 @@
 #define HEARSAY_MERGE_FLAG(X) \
   X(bootstrap, 1) X(absorb, 2)
 
+#define HEARSAY_ABSORB(X) \
+  X(pings, 1) X(fromLeader, 2) X(fromOrigin, 4) X(joins, 8) X(all, 15)
+
 #define HEARSAY_LANE(X) \
   X(membership, 0) X(user, 1)
 
@@ -186,7 +189,7 @@
   X(STATUS, status) X(ROW_COPY, row_copy) X(MAP_RECORD, map_record) X(MAP_LIMIT, map_limit)                              \
   X(MESSAGE, message) X(EXT, ext) X(REJECT, reject) X(PROFILE, profile) X(NEED, need) X(CHANGE_KIND, change_kind)     \
   X(CHANGE_FLAG, change_flag) X(MERGE_FLAG, merge_flag) X(LANE, lane) X(PICK, pick) X(JOURNAL, journal)               \
-  X(EVIDENCE, evidence)
+  X(EVIDENCE, evidence) X(ABSORB, absorb)
 
 // clang-format on
 

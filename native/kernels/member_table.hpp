@@ -538,7 +538,10 @@ class MemberTable {
     Row& row = rows_.row(slot);
     if (row.status > status::suspect || rows_.is_out_full()) return false;
     if (!ext_supersedes(row.ext, row.incarnation, ext, incarnation)) return false;
-    if (((ext ^ row.ext) & ext::stalled) != 0) flags |= change_flag::stallChanged;
+    const uint32_t changed = (ext ^ row.ext) & ((1U << ext::sequenceShift) - 1);
+    if ((changed & ext::stalled) != 0) flags |= change_flag::stallChanged;
+    // Only the watchers of a member need its pause level.
+    if (changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
     tally(row, kMinus);
     row.ext = ext;
     tally(row, kPlus);

@@ -52,7 +52,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   members.reset();
   fuzz::Input input(bytes, length);
   members.fill(input);
-  members.rows.set(table::absorbs, 1);
+  members.rows.set(table::absorbs, absorb::all);
   members.rows.set(table::leader, input.u8() % 8);
   if (members.rows.get(header::live) > 0) members.rows.set(table::selfSlot, 1);
   Bytes memory(1024);

@@ -73,6 +73,18 @@ export const MERGE_FLAG = {
   absorb: 2,
 } as const;
 
+/** What the table and the addon's socket may finish without the engine: the bits of TABLE.absorbs. */
+export const ABSORB = {
+  /** Pings from which the engine would learn nothing. */
+  pings: 1,
+  /** Updates from our slice leader, and those that their origin sends. */
+  fromLeader: 2,
+  fromOrigin: 4,
+  /** Among these, the alive messages of unknown members. */
+  joins: 8,
+  all: 15,
+} as const;
+
 export const LANE = { membership: 0, user: 1 } as const;
 
 /** Which members sample() may choose. */

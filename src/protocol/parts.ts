@@ -18,6 +18,7 @@ import { type GossipEvent, STREAM_REFUSED } from './base/types.ts';
 import { Commands } from './commands.ts';
 import { AccusationChecks } from './detector/accusation-checks.ts';
 import { Accusations } from './detector/accusations.ts';
+import { Investigations } from './detector/investigations.ts';
 import { MajorityPolls } from './detector/majority-poll.ts';
 import type { ProbeParts } from './detector/parts.ts';
 import { Pauses } from './detector/pauses.ts';
@@ -60,7 +61,7 @@ import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
-import { configureTable, startAbsorbing } from './table/table-fields.ts';
+import { allowAbsorbing, configureTable } from './table/table-fields.ts';
 import { TableView } from './table/table-view.ts';
 import { UnverifiedMembers } from './table/unverified-members.ts';
 import { UpdateMemory } from './table/update-memory.ts';
@@ -135,6 +136,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const queue = new UpdateQueue(context, (token) => commands.onFinished(token));
   const outbox = new Outbox(context, packetSeal, queue);
   const direct = new DirectUpdates(context, outbox);
+  const gate = new Gate(context, direct);
+  const onLeader = (slot: number): void => allowAbsorbing(table, gate.absorbable(slot));
   const events = new MemberEvents(context);
   const fast: FastPath | undefined =
     self.isFast || config.urgentNews
@@ -142,6 +145,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           context,
           outbox,
           queue,
+          onLeader,
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
           listSender: (slots) => pushPull.listSender(slots),
         })
@@ -149,7 +153,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const urgent = fast ?? GOSSIP_ONLY;
   const ticks: GossipTicks = new GossipTicks(context, queue, outbox, urgent);
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
-  const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
+  const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates);
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
   const membership = new Membership(context, queue, updates, direct, urgent, events);
   const streams = new Streams(context, streamSeal);
@@ -167,11 +171,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       }),
   };
   const polls = new MajorityPolls(port);
-  const checks = new AccusationChecks(port, polls);
-  const suspicions = new Suspicions(context, membership, direct, checks, polls);
+  const investigations = new Investigations();
+  const checks = new AccusationChecks(port, investigations, polls);
+  const suspicions = new Suspicions(context, investigations, membership, direct, checks, polls);
   membership.suspicions = suspicions;
   const pace = new ProbePace(context);
-  const probing: ProbeParts = { ...port, membership, direct, polls, pace, suspicions };
+  const probing: ProbeParts = { ...port, investigations, membership, direct, polls, pace, suspicions };
   const ring = new Ring(probing);
   membership.accusations = new Accusations(context, checks, membership, ring.heartbeats);
   const watchTargets = new WatchTargets(probing, ring);
@@ -200,7 +205,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),
   };
   const layers = new Layers(context, carrier, zones);
-  const gate = new Gate(context, direct);
   const sync = new DeltaSync(context, membership, streams, gate);
   const pushPull = new PushPull(context, membership, streams, gate, sync);
   pushPull.onExchanged((nowMs, slot, isJoin) => {
@@ -257,7 +261,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   membership.watch(watcher);
   const absorbed = new AbsorbedChanges({ context, updates, urgent, events, suspicions, watcher });
-  if (self.isFast && config.urgentNews && config.extensions && gate.isOpen && !zones) startAbsorbing(table);
+  onLeader(-1);
   unverified.onFlood(() => {
     forgetPlaces();
     // Invented members may have filled the table. Ask for the real ones that we missed.

@@ -417,6 +417,16 @@ export function memberTableContract(engine: TableEngine): void {
   });
 
   describe(`member table, ${engine.name}: the extension word`, () => {
+    it('a new pause level alone is taken, and not passed on', () => {
+      const rig = new Rig(engine);
+      const paused = 1 << EXT.pauseShift;
+      rig.merge(0, [alive('n1', 5, { ext: word(1) })]);
+      rig.merge(1, [alive('n1', 5, { ext: word(2, paused) })]);
+      expect(rig.changes()).toMatchObject([{ kind: 'ext', ext: word(2, paused), flags: [] }]);
+      rig.merge(2, [alive('n1', 5, { ext: word(3, EXT.stalled) })]);
+      expect(rig.changes()).toMatchObject([{ kind: 'ext', flags: ['rebroadcast', 'stallChanged'] }]);
+    });
+
     it('a newer extension word is taken from old news, and a changed stall is reported', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n1', 5, { ext: word(1) })]);

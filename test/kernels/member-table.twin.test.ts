@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { grownMemberTableArena } from '../../src/kernels/arenas/member-table.ts';
 import { stateHash } from '../../src/kernels/arenas/state-hash.ts';
-import { type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
+import { ABSORB, type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
@@ -152,7 +152,10 @@ function drawAbsorb(log: Log, lead: Rig) {
     field,
     prng.below(lead.table.capacity + 1),
   ]);
-  words.push([TABLE.absorbs, Number(log.chance(950))], [TABLE.unread, log.one([0, 0, 5, 126])]);
+  words.push(
+    [TABLE.absorbs, log.chance(800) ? ABSORB.all : log.one([0, 2, 4, 7, 10])],
+    [TABLE.unread, log.one([0, 0, 5, 126])],
+  );
   return {
     title: `absorb ${JSON.stringify([records, words])}`,
     run: (rig) => {

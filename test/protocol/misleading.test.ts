@@ -1,7 +1,6 @@
 // @module-tag slow
 // Networks and processes that mislead a failure detector.
 import { expect, it } from 'vitest';
-import { NEXT } from '../../src/protocol/detector/stages.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { runDetectorTrial } from '../../src/sim/trial/detector-trial.ts';
 import { STATUS } from '../../src/wire/constants.ts';
@@ -14,25 +13,6 @@ function eventsOf(sim, type) {
 }
 
 const watcherOf = (sim, name) => sim.up.find(({ engine }) => engine.watchTarget?.name === name).name;
-
-it.each([
-  ['heard', ['direct', 'acquit']],
-  ['witnessed', ['direct', 'indirect', 'doubt', 'accuse']],
-  ['unanswered', ['direct', 'indirect', 'repeated', 'abstain']],
-  ['beating', ['direct', 'indirect', 'stream', 'accuse']],
-  ['unasked', ['direct', 'indirect', 'accuse']],
-])('a ring probe with the evidence "%s" takes the stages %j', (evidence, wanted) => {
-  const stages = ['direct'];
-  while (stages.at(-1) in NEXT) stages.push(NEXT[stages.at(-1)][evidence]);
-  expect(stages).toEqual(wanted);
-});
-
-it('no stage accuses a member that somebody has heard, and only a stream makes up for silent relays', () => {
-  for (const [stage, next] of Object.entries(NEXT)) {
-    expect(next.heard).toBe('acquit');
-    expect(next.unanswered === 'accuse').toBe(stage === 'stream');
-  }
-});
 
 it.each([
   ['racks', 12],

@@ -1,7 +1,7 @@
 // Which datagrams the member table merges without the engine (protocol §24.12).
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import { type PacketCodec, PROFILE } from '../contract.ts';
+import { ABSORB, type PacketCodec, PROFILE } from '../contract.ts';
 import { JOURNAL, RECORD, ROW, TABLE } from '../layout.ts';
 import type { JsInterner } from './interner.ts';
 import type { MemberRows } from './member-rows.ts';
@@ -21,7 +21,8 @@ export function isUsualDatagram(
   count: number,
   from: Address,
 ): boolean {
-  if (rows.word(TABLE.absorbs) === 0 || count === 0 || rows.word(TABLE.unread) + count > JOURNAL.entries) return false;
+  const allowed = rows.word(TABLE.absorbs);
+  if (allowed === 0 || count === 0 || rows.word(TABLE.unread) + count > JOURNAL.entries) return false;
   const word = (offset: number): number => u32[offset >>> 2] as number;
   const head = recordsOffset + first * RECORD.stride;
   for (let at = head; at < head + count * RECORD.stride; at += RECORD.stride) {
@@ -32,7 +33,8 @@ export function isUsualDatagram(
     if (word(at + RECORD.fromLength) !== length) return false;
     if (!sameBytes(u8, word(at + RECORD.fromOffset), u8, word(at + RECORD.nameOffset), length)) return false;
   }
-  if (isLivingAt(rows, profiles, rows.word(TABLE.leader) - 1, from)) return true;
+  if ((allowed & ABSORB.fromLeader) !== 0 && isLivingAt(rows, profiles, rows.word(TABLE.leader) - 1, from)) return true;
+  if ((allowed & ABSORB.fromOrigin) === 0) return false;
   const origin = head + (u8[head + RECORD.kind] === MESSAGE.dead ? RECORD.fromOffset : RECORD.nameOffset);
   return isLivingAt(rows, profiles, rows.slotOf(names.lookupAt(u8, word(origin), word(origin + 4))), from);
 }
@@ -49,7 +51,7 @@ export function isUsualUpdate(
   claim: number,
   slot: number,
 ): boolean {
-  if (slot < 0) return true;
+  if (slot < 0) return claim !== STATUS.alive || (rows.word(TABLE.absorbs) & ABSORB.joins) !== 0;
   for (const watched of WATCHED) if (rows.word(watched) === slot + 1) return false;
   const row = rows.at(slot);
   const status = rows.u8[row + ROW.status];

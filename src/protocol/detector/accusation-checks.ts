@@ -2,10 +2,12 @@ import { Fifo } from '../../util/fifo.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
+import type { Accusation, Investigations } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import { Ping, type PingPort } from './ping.ts';
 import { allowanceMs, policyOf, SWIM } from './policies.ts';
 import { isLateOnRing } from './timing.ts';
+import { CHECK, type EventOf } from './transitions.ts';
 
 /** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
 export const ACCUSATION_CHECKS_MAX = 64;
@@ -16,17 +18,6 @@ const PINGS_PER_ROUND = 3;
 
 /** 'credible' is a dead message from a living member. */
 export type AccusationKind = 'suspect' | 'dead' | 'credible';
-
-/** An accusation that counts only if the accused does not answer us. */
-export interface Accusation {
-  readonly slot: number;
-  readonly generation: number;
-  readonly incarnation: number;
-  /** A dead message from a living member. The states and packets of returning members are mostly wrong. */
-  isCredible: boolean;
-  /** undefined when the accused only has to hear of it. */
-  onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
-}
 
 interface Check {
   readonly accusations: readonly Accusation[];
@@ -47,22 +38,22 @@ export class AccusationChecks {
   answerMs = LONG_AGO_MS;
   readonly #context: Context;
   readonly #port: PingPort;
+  readonly #investigations: Investigations;
   readonly #polls: MajorityPolls;
-  /** Waiting and running accusations, by slot. */
-  readonly #open = new Map<number, Accusation>();
   readonly #waiting = new Fifo<readonly Accusation[]>();
   readonly #running = new Map<number, Check>();
   #added: Accusation[] = [];
   #lastId = 0;
 
-  constructor(port: PingPort, polls: MajorityPolls) {
+  constructor(port: PingPort, investigations: Investigations, polls: MajorityPolls) {
+    this.#investigations = investigations;
     this.#context = port.context;
     this.#port = port;
     this.#polls = polls;
   }
 
   get isIdle(): boolean {
-    return this.#open.size === 0;
+    return this.#investigations.count('check') === 0;
   }
 
   /** How long a member has to answer, ms. */
@@ -80,14 +71,18 @@ export class AccusationChecks {
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
     const isCredible = kind === 'credible';
     const { members, stats } = this.#context;
-    const known = this.#open.get(slot);
+    const investigations = this.#investigations;
+    const known = investigations.get('check', slot);
     if (known !== undefined && this.#stands(known)) {
       known.onSilence = onSilence ?? known.onSilence;
       known.isCredible ||= isCredible;
-    } else if (this.#open.size >= ACCUSATIONS_MAX || this.#waiting.size >= ACCUSATIONS_MAX) stats.accusationsRefused++;
+    } else if (Math.max(investigations.count('check'), this.#waiting.size) >= ACCUSATIONS_MAX)
+      stats.accusationsRefused++;
     else {
-      const accusation = { slot, generation: members.generation(slot), incarnation, isCredible, onSilence };
-      this.#open.set(slot, accusation);
+      const generation = members.generation(slot);
+      const accusation: Accusation = { slot, generation, incarnation, stage: 'queued', isCredible, onSilence };
+      if (known !== undefined) investigations.remove('check', known);
+      investigations.add('check', accusation);
       if (kind === 'suspect') this.#waiting.push([accusation]);
       else this.#added.push(accusation);
       stats.accusationsChecked++;
@@ -106,7 +101,7 @@ export class AccusationChecks {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
     // A veto or a refutation proves as much as an ack. The latter may come from a member outside of the sample.
-    const isVetoed = check.poll?.witness !== undefined;
+    const isVetoed = check.poll?.vetoer !== undefined;
     const refuted = check.accusations.find(
       ({ slot, incarnation }) => isVetoed || members.incarnation(slot) > incarnation,
     );
@@ -122,8 +117,9 @@ export class AccusationChecks {
     }
     this.#end(id, check);
     for (const accusation of check.accusations) {
-      this.#close(accusation);
-      if (!this.#stands(accusation)) continue;
+      const stands = this.#stands(accusation);
+      this.#take(accusation, stands ? 'silence' : 'outdated');
+      if (!stands) continue;
       this.silenceMs = nowMs;
       accusation.onSilence?.(nowMs, check.poll?.isWon === true);
     }
@@ -134,9 +130,10 @@ export class AccusationChecks {
     while (this.#running.size < ACCUSATION_CHECKS_MAX && this.#waiting.size > 0) {
       const accusations: Accusation[] = [];
       for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
-        if (this.#stands(accusation))
-          accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
-        else this.#close(accusation);
+        const stands = this.#stands(accusation);
+        this.#take(accusation, stands ? 'free place' : 'outdated');
+        // The first ones are the sample, so the order is random.
+        if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
       }
       if (accusations.length === 0) continue;
       const check = { accusations, poll: this.#pollFor(nowMs, accusations), pings: [], round: 0, token: 0 };
@@ -176,8 +173,10 @@ export class AccusationChecks {
     this.#context.stats.accusationsAnswered++;
     this.answerMs = nowMs;
     this.#end(id, check);
-    this.#close(answered);
-    for (const other of check.accusations) if (other !== answered) this.#waiting.push([other]);
+    for (const accusation of check.accusations) {
+      this.#take(accusation, accusation === answered ? 'ack' : 'other ack');
+      if (accusation.stage === 'queued') this.#waiting.push([accusation]);
+    }
     this.#startWaiting(nowMs);
   }
 
@@ -188,8 +187,9 @@ export class AccusationChecks {
     this.#running.delete(id);
   }
 
-  #close(accusation: Accusation): void {
-    if (this.#open.get(accusation.slot) === accusation) this.#open.delete(accusation.slot);
+  #take(accusation: Accusation, event: EventOf<typeof CHECK>): void {
+    accusation.stage = CHECK.transition(accusation.stage, event);
+    if (CHECK.isFinal(accusation.stage)) this.#investigations.remove('check', accusation);
   }
 
   /** False when the member has refuted the accusation meanwhile, or is gone. */

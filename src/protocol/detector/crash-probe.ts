@@ -7,6 +7,7 @@ import type { ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
 import { WITNESSES } from './ring-probe.ts';
 import { crashStepMs } from './timing.ts';
+import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 
 const PINGS = 3;
 
@@ -20,10 +21,12 @@ export class CrashProbe extends Ping<ProbeParts> {
   /** The witnesses that have reported a refused connection. */
   readonly #refused = new Set<number>();
   readonly #wanted: number;
+  #stage: StageOf<typeof CRASH_PROBE> = 'pinging';
   #steps = 0;
 
   constructor(parts: ProbeParts, slot: number) {
-    super(parts, slot, (isAck) => isAck && this.close());
+    super(parts, slot, (isAck) => isAck && this.end('ack'));
+    parts.investigations.add('crashProbe', this);
     const { config, farthest, kernels, members, scope } = parts.context;
     this.endMs = this.startMs + config.fastSuspicionMs + 2 * farthest.allowanceMs(slot);
     this.#poll = parts.polls.open(this.startMs, slot, true);
@@ -32,11 +35,11 @@ export class CrashProbe extends Ping<ProbeParts> {
     for (const witness of pickedSlots(kernels.table, picked)) {
       if (!members.canWatch(witness)) continue;
       const ping = new Ping(parts, slot, (isAck, evidence) => {
-        if (isAck) this.close();
+        if (isAck) this.end('ack');
         else if ((evidence & EVIDENCE.crashed) !== 0) this.#refused.add(witness);
       });
       this.#witnesses.push(ping);
-      ping.viaRelay(witness, true, EVIDENCE.crashed);
+      ping.viaProber(witness, true, EVIDENCE.crashed);
     }
     this.onStep(this.startMs, 0);
   }
@@ -48,9 +51,11 @@ export class CrashProbe extends Ping<ProbeParts> {
     const stepMs = crashStepMs(context.config, context.farthest.allowanceMs(slot), PINGS);
     // After a late timer the ack may be unread.
     const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
-    if (!this.isCurrent(STATUS.suspect) || (isOver && !hasCrashed)) this.close();
+    if (!this.isCurrent(STATUS.suspect)) this.end('outdated');
+    else if (isOver && !hasCrashed) this.end('timeout');
+    // It is worth waiting for the poll: without a majority, every member would check the declaration.
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
-      this.close();
+      this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);
       membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed: true }));
       membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
@@ -64,8 +69,10 @@ export class CrashProbe extends Ping<ProbeParts> {
     }
   }
 
-  override close(): void {
-    super.close();
+  end(event: EventOf<typeof CRASH_PROBE>): void {
+    this.#stage = CRASH_PROBE.transition(this.#stage, event);
+    this.port.investigations.remove('crashProbe', this);
+    this.close();
     this.#poll?.close();
     for (const ping of this.#witnesses) ping.close();
   }

@@ -4,6 +4,7 @@ import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { Ping, type PingPort } from './ping.ts';
 import { isInFlight, SIZE_KEPT_MS, vetoMs, voteLateMs } from './timing.ts';
+import { POLL, type StageOf } from './transitions.ts';
 
 /**
  * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
@@ -61,7 +62,8 @@ export class MajorityPolls {
  */
 export class MajorityPoll {
   /** A voter that has heard the accused, which vetoes the poll. */
-  witness: number | undefined;
+  vetoer: number | undefined;
+  #stage: StageOf<typeof POLL> = 'open';
   readonly #port: PingPort;
   readonly #accused: number;
   readonly #hasCrashed: boolean;
@@ -87,10 +89,11 @@ export class MajorityPoll {
     this.#voters = voters;
     this.#half = size >> 1;
     this.#weight = Math.max(1, size / port.context.members.livingCount);
+    this.#count();
   }
 
   get isWon(): boolean {
-    return this.witness === undefined && (this.#asked.length - this.#silent.size >= this.#half || this.#lead >= LEAD);
+    return this.#stage === 'won';
   }
 
   get #lead(): number {
@@ -104,7 +107,7 @@ export class MajorityPoll {
 
   /** True while a sample of a large cluster may still be won. */
   get isUndecided(): boolean {
-    return this.#voters.length === POLLED_MAX && this.#weight < 2 && this.witness === undefined && !this.isWon;
+    return this.#voters.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';
   }
 
   /** True when no answer has come yet, or they come late. */
@@ -118,7 +121,7 @@ export class MajorityPoll {
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;
-    if (this.witness !== undefined || this.isWon || timers.nowMs < this.#awaitedMs) return;
+    if (this.#stage !== 'open' || timers.nowMs < this.#awaitedMs) return;
     const asked = this.#asked.length;
     const isUnanswered = asked > 0 && asked === this.#silent.size;
     if (!isUnanswered && this.#attempts++ >= (this.#isThorough ? 1 : ATTEMPTS)) return;
@@ -134,7 +137,7 @@ export class MajorityPoll {
       if (!members.hasAddress(voter) || (!scope.has(voter) && isInFlight(config, timers.nowMs - ping.startMs)))
         continue;
       if (this.#hasCrashed) ping.sendAlone();
-      else ping.viaRelay(voter, true);
+      else ping.viaProber(voter, true);
     }
   }
 
@@ -150,10 +153,17 @@ export class MajorityPoll {
     for (const ping of this.#asked) ping.close();
   }
 
+  #count(): void {
+    const hasMajority = this.#asked.length - this.#silent.size >= this.#half || this.#lead >= LEAD;
+    if (this.vetoer !== undefined && this.#stage !== 'vetoed') this.#stage = POLL.transition(this.#stage, 'veto');
+    else if (hasMajority && this.#stage === 'open') this.#stage = POLL.transition(this.#stage, 'majority');
+  }
+
   #onVote(voter: number, isAck: boolean, askedMs: number): void {
     const { config, timers } = this.#port.context;
-    if (isAck && !this.#hasCrashed) this.witness = voter;
+    if (isAck && !this.#hasCrashed) this.vetoer = voter;
     else this.#silent.delete(voter);
+    this.#count();
     this.answeredMs = timers.nowMs;
     this.#awaitedMs = timers.nowMs + voteLateMs(config, timers.nowMs - askedMs);
     if (2 * this.#silent.size < this.#asked.length) this.#vetoEndMs ??= timers.nowMs + vetoMs(config);

@@ -1,6 +1,7 @@
 import type { Membership } from '../membership/membership.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { areBothFast } from '../table/context.ts';
+import type { Investigations } from './investigations.ts';
 import type { MajorityPolls } from './majority-poll.ts';
 import type { Ping, PingPort } from './ping.ts';
 import type { ProbePace } from './probe-pace.ts';
@@ -8,6 +9,7 @@ import type { Suspicions } from './suspicions.ts';
 
 /** What all probes share. */
 export interface ProbeParts extends PingPort {
+  readonly investigations: Investigations;
   readonly membership: Membership;
   readonly direct: DirectUpdates;
   readonly polls: MajorityPolls;

@@ -116,8 +116,8 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     outbox.commit(end, members.address(this.slot), outbox.flagsOf(this.slot) & SEND.crc);
   }
 
-  /** Asks the member in the slot `relay` to ping the target. */
-  viaRelay(relay: number, nack: boolean, evidence = 0): void {
+  /** Asks the member in the slot `prober` to ping the target. */
+  viaProber(prober: number, nack: boolean, evidence = 0): void {
     const { context, outbox } = this.port;
     const { members, self } = context;
     const { ip: target, port } = members.address(this.slot);
@@ -125,7 +125,7 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     const ping = { seqNo: this.seqNo, target, port, node: members.nameBytes(this.slot), nack, evidence, ...source };
     outbox.reserve(UPDATE_BYTES_MAX);
     const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
-    outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));
+    outbox.commit(end, members.address(prober), SEND.piggyback | (outbox.flagsOf(prober) & SEND.extended));
   }
 
   viaStream(deadlineMs: number, report: StreamReport): void {

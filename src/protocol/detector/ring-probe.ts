@@ -4,36 +4,39 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { type Evidence, NEXT, type Stage } from './stages.ts';
-import { doubtMs, doubtStepMs, isLateOnRing, lateRelaysMs, ringProbeMs, streamPingMs } from './timing.ts';
+import { confirmingMs, confirmingStepMs, isLateOnRing, lateProbersMs, ringProbeMs, streamPingMs } from './timing.ts';
+import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
 
 /** This many other members must confirm a silence or a refused connection. */
 export const WITNESSES = 2;
 
+type Event = EventOf<typeof RING_PROBE>;
+
 interface Ring {
-  readonly probes: Set<RingProbe>;
-  /** The last probe that ended without an ack, and the last that only a stream answered. */
-  unanswered: RingProbe | undefined;
-  tcpOnly: RingProbe | undefined;
   /** The last voter that heard a member which we did not. */
-  relay: number | undefined;
+  readonly lastProber: number | undefined;
   isBeating(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
+  onStreamAck(nowMs: number, probe: RingProbe): void;
+  onVeto(voter: number | undefined): void;
+  awaitLateAck(probe: RingProbe): void;
   skip(nowMs: number, probe: RingProbe): void;
   watchAgain(nowMs: number, slot: number): void;
   forgetNeighbours(): void;
 }
 
-/** The probe of a successor whose heartbeat is missing. It goes through the stages of NEXT. */
+/** The probe of a successor whose heartbeat is missing. It goes through the stages of RING_PROBE. */
 export class RingProbe extends Ping<ProbeParts> {
-  stage: Stage = 'direct';
+  stage: StageOf<typeof RING_PROBE> = 'direct';
   /** The ring watches the next successor meanwhile. */
   isSkipped = false;
   readonly #ring: Ring;
-  #relaysAsked = 0;
+  /** Indirect probers that send their nacks in time, and their nacks. */
+  #probersAsked = 0;
   #nacks = 0;
+  /** An ack also counts after the probe has ended. */
   #isAcked = false;
-  #wasDoubted = false;
+  #wasConfirming = false;
   #poll: MajorityPoll | undefined;
 
   constructor(parts: ProbeParts, ring: Ring, slot: number) {
@@ -44,6 +47,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.stepAt(this.startMs + directMs);
     this.endAt(this.startMs + ringProbeMs(directMs));
     stats.ringProbesSent++;
+    parts.investigations.add('ringProbe', this);
     this.send();
   }
 
@@ -59,6 +63,134 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   override onAck(nowMs: number, ext: number): void {
+    this.#takeUnlessEnded('ack');
+    this.#succeed(nowMs, ext);
+  }
+
+  override onNack(nowMs: number): void {
+    this.port.context.reachability.onPacketAck();
+    // This stage only waits for a sign that the fault is not ours.
+    if (++this.#nacks === 1 && this.stage === 'repeated') this.endAt(nowMs);
+  }
+
+  /** Pings again, directly and through indirect probers. */
+  override onStep(nowMs: number, lateMs: number): void {
+    const { config } = this.port.context;
+    this.port.pace.disturb(nowMs);
+    if (!this.isCurrent()) return;
+    if (this.stage === 'direct' && lateMs > config.ringTimeoutMs) {
+      this.#take('overload');
+      this.endAt(this.endMs + lateMs + lateProbersMs(config, lateMs));
+      this.stepAt(nowMs + Math.min(lateMs, config.probeTimeoutMs));
+      return;
+    }
+    if (this.#isDirect) this.#take('timeout');
+    const isConfirming = this.stage === 'confirming';
+    if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
+    this.send();
+    // A member that is only busy has usually answered before the last ping.
+    if (this.endMs - nowMs <= confirmingMs(config) / 2) this.#poll?.send();
+    if (isConfirming) this.stepAt(nowMs + confirmingStepMs(config));
+    else if (this.#mayFollowFailure) this.#ring.skip(nowMs, this);
+    if (this.#nacks < WITNESSES) this.#askProbers(nowMs);
+  }
+
+  /** The time of a stage is over. */
+  override onEnd(nowMs: number): void {
+    // It is still direct only if it was outdated at its step.
+    this.#take(this.isCurrent() && !this.#isDirect ? this.#evidence(nowMs) : 'outdated');
+    switch (this.stage) {
+      case 'repeated':
+        this.endAt(nowMs + this.port.context.config.ringIntervalMs);
+        this.stepAt(nowMs);
+        break;
+      case 'confirming':
+        this.#confirm(nowMs);
+        break;
+      case 'stream':
+        this.#giveUpPackets();
+        this.#askByStream(nowMs, () => this.#onStreamSilence());
+        break;
+      case 'suspect': {
+        // The suspicion owns the poll from now on.
+        const poll = this.#poll;
+        this.#poll = undefined;
+        this.#giveUpPackets();
+        this.#accuse(nowMs, poll);
+        break;
+      }
+      case 'alive':
+        this.#ring.onVeto(this.#poll?.vetoer);
+        this.#succeed(nowMs, 0);
+        break;
+      case 'inconclusive':
+        this.#abstain(nowMs);
+        break;
+      default:
+        this.#finish();
+        this.#ring.watchAgain(nowMs, this.slot);
+    }
+  }
+
+  /** What a stage without an ack has shown. The first that applies counts. */
+  #evidence(nowMs: number): Event {
+    if (this.#poll?.vetoer !== undefined) return 'veto';
+    // Among two members there is nobody to ask.
+    const isWitnessed = this.#nacks > 0 || this.#isOnlyPeer;
+    if (this.#probersAsked > 0 && !isWitnessed) return 'no nack';
+    if (!this.port.context.config.disableTcpPings && this.#ring.isBeating(nowMs, this)) return 'heartbeats';
+    if (this.stage === 'confirming') return 'silence';
+    return isWitnessed ? 'nack' : 'no prober';
+  }
+
+  get #isDirect(): boolean {
+    return this.stage === 'direct' || this.stage === 'deferred';
+  }
+
+  get #isOnlyPeer(): boolean {
+    return this.port.context.scope.aliveCount <= 2;
+  }
+
+  /** Behind a silent member there may be a whole run of failed ones, which are probed at the same time. */
+  get #mayFollowFailure(): boolean {
+    return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
+  }
+
+  #take(event: Event): void {
+    this.stage = RING_PROBE.transition(this.stage, event);
+  }
+
+  #takeUnlessEnded(event: Event): void {
+    if (!RING_PROBE.isFinal(this.stage)) this.#take(event);
+  }
+
+  #askProbers(nowMs: number): void {
+    const { config, kernels, members, scope } = this.port.context;
+    const known = this.#ring.lastProber;
+    if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaProber(known, false);
+    // Where probers have not answered, many of them may have failed too.
+    const count = (this.#probersAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
+    const picked = scope.sample(nowMs, count, PICK.alive | PICK.heardFirst, 0, this.slot);
+    for (const prober of pickedSlots(kernels.table, picked)) {
+      if (!members.hasAddress(prober)) continue;
+      const isFast = (members.ext(prober) & EXT.fast) !== 0;
+      if (isFast) this.#probersAsked++;
+      this.viaProber(prober, isFast);
+    }
+  }
+
+  #confirm(nowMs: number): void {
+    // The acks of far or busy members need more time than the suspicion has, so its poll starts now.
+    this.#poll = this.port.polls.open(nowMs, this.slot);
+    this.endAt(nowMs + confirmingMs(this.port.context.config));
+    this.stepAt(nowMs);
+    this.#wasConfirming = true;
+    this.#askByStream(nowMs);
+    this.#ring.skip(nowMs, this);
+  }
+
+  /** `ext` is 0 when another member has forwarded the ack. */
+  #succeed(nowMs: number, ext: number): void {
     const { awareness, stats } = this.port.context;
     stats.ringProbesAcked++;
     this.#isAcked = true;
@@ -68,110 +200,24 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#ring.onAck(nowMs, this, ext === 0);
   }
 
-  override onNack(nowMs: number): void {
-    this.port.context.reachability.onPacketAck();
-    if (++this.#nacks === 1 && this.stage === 'repeated' && this.#ring.probes.has(this)) this.endAt(nowMs);
-  }
-
-  /** Pings again, directly and through relays. */
-  override onStep(nowMs: number, lateMs: number): void {
-    const { config, kernels, members, scope } = this.port.context;
-    this.port.pace.disturb(nowMs);
-    if (!this.isCurrent()) return;
-    if (this.stage === 'direct') this.stage = NEXT.direct.unasked as Stage;
-    if (this.stage !== 'doubt' && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateRelaysMs(config, lateMs));
-    this.send();
-    // A member that is only busy has usually answered before the last ping.
-    if (this.endMs - nowMs <= doubtMs(config) / 2) this.#poll?.send();
-    if (this.stage === 'doubt') this.stepAt(nowMs + doubtStepMs(config));
-    // Behind a member in doubt there may be a whole run of failed ones.
-    else if ([...this.#ring.probes].some((one) => one.isSkipped || one.stage === 'repeated'))
-      this.#ring.skip(nowMs, this);
-    if (this.#nacks >= WITNESSES) return;
-    const known = this.#ring.relay;
-    if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaRelay(known, false);
-    // Where relays have not answered, many of them may have failed too.
-    const relays = (this.#relaysAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
-    const picked = scope.sample(nowMs, relays, PICK.alive | PICK.heardFirst, 0, this.slot);
-    for (const relay of pickedSlots(kernels.table, picked)) {
-      if (!members.hasAddress(relay)) continue;
-      // Only members of the fast profile send their nacks in time.
-      const isFast = (members.ext(relay) & EXT.fast) !== 0;
-      if (isFast) this.#relaysAsked++;
-      this.viaRelay(relay, isFast);
-    }
-  }
-
-  override onEnd(nowMs: number): void {
-    const { config, unverified } = this.port.context;
-    if (!this.isCurrent()) {
-      this.#finish();
-      this.#ring.watchAgain(nowMs, this.slot);
-      return;
-    }
-    const next = NEXT[this.stage][this.#evidence(nowMs)];
-    if (next === 'acquit') {
-      this.#ring.relay = this.#poll?.witness;
-      this.onAck(nowMs, 0);
-    } else if (next === 'abstain') this.#abstain(nowMs);
-    else if (next === 'accuse') this.#accuse(nowMs);
-    else if (next === 'stream') {
-      this.stage = next;
-      this.#finish();
-      unverified.onSilence(this.slot);
-      this.#askByStream(nowMs, () => this.onEnd(this.port.context.timers.nowMs));
-    } else {
-      this.stage = next;
-      // The acks of far or busy members need more time than the suspicion has, so its poll starts now.
-      if (next === 'doubt') this.#poll = this.port.polls.open(nowMs, this.slot);
-      this.endAt(nowMs + (next === 'doubt' ? doubtMs(config) : config.ringIntervalMs));
-      this.stepAt(nowMs);
-      if (next !== 'doubt') return;
-      this.#wasDoubted = true;
-      this.#askByStream(nowMs);
-      this.#ring.skip(nowMs, this);
-    }
-  }
-
-  #evidence(nowMs: number): Evidence {
-    if (this.#poll?.witness !== undefined) return 'heard';
-    const isWitnessed = this.#nacks > 0 || this.#isOnlyPeer;
-    if (this.#relaysAsked > 0 && !isWitnessed) return 'unanswered';
-    if (!this.port.context.config.disableTcpPings && this.#ring.isBeating(nowMs, this)) return 'beating';
-    return isWitnessed ? 'witnessed' : 'unasked';
-  }
-
-  get #isOnlyPeer(): boolean {
-    return this.port.context.scope.aliveCount <= 2;
-  }
-
   /** The fault is probably ours, or the others do not know this unverified member. */
   #abstain(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
-    this.#finish();
     const isUnverified = unverified.isUnverified(this.slot);
-    // Without UDP from the start, all members would look invented. And the walk alone, which a bad health score slows
-    // down, would need half a minute to show that UDP is blocked.
+    // Without UDP from the start, all members would look spoofed. And round-robin probing alone, which a bad health
+    // score slows down, would need half a minute to show that UDP is blocked.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
-    unverified.onSilence(this.slot);
+    this.#giveUpPackets();
     stats.ringProbesDoubted++;
     if (this.isSkipped) this.#ring.forgetNeighbours();
     if (!isUnverified) awareness.apply(1);
     if (isAsked) this.#askByStream(nowMs);
   }
 
-  #accuse(nowMs: number): void {
-    const { context, suspicions } = this.port;
-    const poll = this.#poll;
-    if (this.stage !== 'stream') {
-      // The suspicion owns the poll from now on.
-      this.#poll = undefined;
-      this.#finish();
-      context.unverified.onSilence(this.slot);
-    }
-    context.stats.ringProbesFailed++;
-    const isWitnessed = this.#nacks >= WITNESSES || poll?.isWon === true || (this.#wasDoubted && this.#isOnlyPeer);
-    suspicions.accuse(nowMs, this, isWitnessed, poll);
+  #accuse(nowMs: number, poll: MajorityPoll | undefined): void {
+    this.port.context.stats.ringProbesFailed++;
+    const isWitnessed = this.#nacks >= WITNESSES || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
+    this.port.suspicions.accuse(nowMs, this, isWitnessed, poll);
   }
 
   /** A living member whose UDP is blocked, or whose socket is full, answers over a stream. */
@@ -184,20 +230,31 @@ export class RingProbe extends Ping<ProbeParts> {
       stats.probesAckedByStream++;
       reachability.onStreamAck();
       this.port.membership.onHeard(this.slot);
-      this.#ring.tcpOnly = this;
-      if (this.#ring.probes.has(this)) this.#finish();
-      this.#ring.watchAgain(timers.nowMs, this.slot);
+      if (this.port.investigations.get('ringProbe', this.slot) === this) this.#finish();
+      this.#takeUnlessEnded('ack');
+      this.#ring.onStreamAck(timers.nowMs, this);
     });
   }
 
-  /** The ack of the last unanswered probe may still come, and shows the round trip. */
+  #onStreamSilence(): void {
+    // The stream of the stage `confirming` may have been answered meanwhile.
+    if (this.stage !== 'stream') return;
+    this.#take('silence');
+    this.#accuse(this.port.context.timers.nowMs, undefined);
+  }
+
+  #giveUpPackets(): void {
+    this.#finish();
+    this.port.context.unverified.onSilence(this.slot);
+  }
+
+  /** From now on the member may get a new probe. */
   #finish(): void {
-    const ring = this.#ring;
     this.stop();
     this.#poll?.close();
     this.#poll = undefined;
-    ring.probes.delete(this);
-    (this.#isAcked ? this : ring.unanswered)?.close();
-    if (!this.#isAcked) ring.unanswered = this;
+    this.port.investigations.remove('ringProbe', this);
+    if (this.#isAcked) this.close();
+    else this.#ring.awaitLateAck(this);
   }
 }

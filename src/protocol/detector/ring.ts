@@ -27,10 +27,11 @@ const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation
  */
 export class Ring {
   readonly heartbeats: Heartbeats;
-  readonly probes = new Set<RingProbe>();
-  unanswered: RingProbe | undefined;
-  tcpOnly: RingProbe | undefined;
-  relay: number | undefined;
+  /** The last voter that heard a member which we did not. It is asked first in the next probe. */
+  lastProber: number | undefined;
+  /** The last probe that ended without an ack, and the last that only a stream answered. */
+  #unanswered: RingProbe | undefined;
+  #tcpOnly: RingProbe | undefined;
   readonly #parts: ProbeParts;
   readonly #context: Context;
   readonly #position: number;
@@ -45,7 +46,7 @@ export class Ring {
   /** The last heartbeat that came. It is kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
-  /** Acks in a row that only relays have brought from the successor. */
+  /** Acks in a row that only indirect probers have brought from the successor. */
   #forwarded = 0;
   #walked = 0;
   #walkToken = 0;
@@ -127,8 +128,7 @@ export class Ring {
   }
 
   probe(slot: number): void {
-    for (const probe of this.probes) if (probe.slot === slot) return;
-    this.probes.add(new RingProbe(this.#parts, this, slot));
+    if (!this.#parts.investigations.get('ringProbe', slot)) new RingProbe(this.#parts, this, slot);
   }
 
   /** Probes the next successor without waiting for the next interval. */
@@ -150,7 +150,7 @@ export class Ring {
     this.heartbeats.onHeartbeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
     this.#forwarded = 0;
-    this.relay = undefined;
+    this.lastProber = undefined;
     awareness.apply(-1);
   }
 
@@ -162,7 +162,7 @@ export class Ring {
   /** True when no heartbeat of a probed member is missing or one has come late, or when it answers only streams. */
   isBeating(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
-    if (slot === this.tcpOnly?.slot && generation === this.tcpOnly.generation) return true;
+    if (slot === this.#tcpOnly?.slot && generation === this.#tcpOnly.generation) return true;
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
     const { graceMs, heardMs } = this.heartbeats;
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
@@ -170,13 +170,28 @@ export class Ring {
 
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {
     const { emit, members } = this.#context;
-    if (probe.slot === this.tcpOnly?.slot) this.tcpOnly = undefined;
+    if (probe.slot === this.#tcpOnly?.slot) this.#tcpOnly = undefined;
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
     this.watchAgain(nowMs, probe.slot);
     if (probe.slot !== this.#successor.slot) return;
     this.#forwarded = isForwarded ? this.#forwarded + 1 : 0;
     if (this.#forwarded === FORWARDED_MAX) emit({ type: 'unreached', name: members.name(probe.slot), by: 'packet' });
     if (this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
+  }
+
+  onStreamAck(nowMs: number, probe: RingProbe): void {
+    this.#tcpOnly = probe;
+    this.watchAgain(nowMs, probe.slot);
+  }
+
+  onVeto(voter: number | undefined): void {
+    this.lastProber = voter;
+  }
+
+  /** The ack of the last unanswered probe may still come, and shows the round trip. */
+  awaitLateAck(probe: RingProbe): void {
+    this.#unanswered?.close();
+    this.#unanswered = probe;
   }
 
   /** Watches the next successor while this probe runs. */
@@ -256,8 +271,7 @@ export class Ring {
   #isEligible(slot: number): boolean {
     const { members, scope } = this.#context;
     if (members.status(slot) !== STATUS.alive || !members.isFastPeer(slot) || !scope.isNear(slot)) return false;
-    for (const probe of this.probes) if (probe.isSkipped && probe.slot === slot) return false;
-    return true;
+    return this.#parts.investigations.get('ringProbe', slot)?.isSkipped !== true;
   }
 
   /** A member that waits for the list of a join burst sends us no heartbeats yet. */

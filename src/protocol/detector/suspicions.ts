@@ -1,3 +1,4 @@
+import { assert } from '../../util/assert.ts';
 import { EVIDENCE, MESSAGE } from '../../wire/constants.ts';
 import { suspicionTimeoutMs } from '../base/math.ts';
 import { RecentCount } from '../base/recent-count.ts';
@@ -9,56 +10,63 @@ import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Context } from '../table/context.ts';
 import { Suspicion } from '../table/suspicion.ts';
 import type { AccusationChecks } from './accusation-checks.ts';
+import type { Investigations, RunningSuspicion } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import type { Ping } from './ping.ts';
 import { allowanceMs, policyOf } from './policies.ts';
-import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, POLL_WAIT_MS, reminderMs } from './timing.ts';
+import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs } from './timing.ts';
+import { type EventOf, SUSPICION } from './transitions.ts';
 
 /** Flap damping begins when at least this many failed members are back. */
 const RETURNS_MIN = 3;
 
-/** The running suspicions of an engine, with their timers (protocol §12). */
+/** Runs the suspicions of an engine through the stages of SUSPICION (protocol §12). */
 export class Suspicions implements SuspicionTimers {
   readonly #context: Context;
+  readonly #investigations: Investigations;
   readonly #membership: Membership;
   readonly #direct: DirectUpdates;
   readonly #checks: AccusationChecks;
-  readonly #pollster: MajorityPolls;
-  /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
-  readonly #running: (Suspicion | undefined)[] = [];
-  /** Of our suspicions on the ring, by slot. */
-  readonly #polls = new Map<number, MajorityPoll>();
+  readonly #polls: MajorityPolls;
+  /** On its way from accuse() through the member table to start(). */
+  #nextPoll: MajorityPoll | undefined;
   readonly #returns = new RecentCount();
   #dampedUntilMs = LONG_AGO_MS;
 
   constructor(
     context: Context,
+    investigations: Investigations,
     membership: Membership,
     direct: DirectUpdates,
     checks: AccusationChecks,
     polls: MajorityPolls,
   ) {
-    this.#pollster = polls;
     this.#context = context;
+    this.#investigations = investigations;
     this.#membership = membership;
     this.#direct = direct;
     this.#checks = checks;
+    this.#polls = polls;
   }
 
   get(slot: number): Suspicion | undefined {
-    return this.#running[slot];
+    return this.#running(slot)?.suspicion;
+  }
+
+  isVerified(slot: number): boolean {
+    return this.#running(slot)?.stage === 'verified';
   }
 
   isWon(slot: number): boolean {
-    return this.#polls.get(slot)?.isWon === true;
+    return this.#running(slot)?.poll?.isWon === true;
   }
 
-  /** The probe of a member of the ring has failed. The suspicion takes over its poll, or starts one. */
+  /** The probe of a living member of the ring has failed. The suspicion takes over its poll, or starts one. */
   accuse(nowMs: number, { slot, incarnation }: Ping, isWitnessed: boolean, poll: MajorityPoll | undefined): void {
     if (!isWitnessed) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
-    if (poll) this.#polls.set(slot, poll);
-    else this.#startPoll(nowMs, slot);
+    this.#nextPoll = poll ?? this.#startPoll(nowMs, slot);
     this.#membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed }));
+    assert(this.#nextPoll === undefined, 'accusing a living member at its incarnation starts a suspicion');
   }
 
   onRefutation(nowMs: number, wasDead: boolean): void {
@@ -71,140 +79,175 @@ export class Suspicions implements SuspicionTimers {
 
   /** We may have been cut off ourselves, so the suspects get another chance to refute. */
   checkAll(nowMs: number): void {
-    for (const [slot, suspicion] of this.#running.entries()) if (suspicion) this.#check(nowMs, slot, suspicion);
+    for (const running of this.#investigations.all('suspicion')) this.#check(nowMs, running);
   }
 
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // Nobody else will confirm that an invented member does not answer: there are too many of them.
+    // Nobody else will confirm that a spoofed member does not answer: there are too many of them.
     const fixedMs = unverified.isLikelyFake(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isWitnessed, extraMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
     suspicion.isOwn = isOwn;
-    suspicion.isChecked = isOwn;
-    this.#running[slot] = suspicion;
-    this.#schedule(slot, suspicion);
+    const timers = { endToken: 0, stepToken: 0, reminders: 0, wasLate: false };
+    const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#nextPoll, ...timers };
+    this.#nextPoll = undefined;
+    if (isOwn) take(running, 'silence');
+    this.#investigations.add('suspicion', running);
+    this.#scheduleEnd(running);
     suspicionLog.began(slot, suspicion);
     stats.suspicionsStarted++;
     if (isWitnessed) {
       this.#checks.silenceMs = nowMs;
-      this.#remind(nowMs, slot, suspicion);
+      this.#remind(nowMs, running);
     } else if (members.ext(slot) !== 0 && (!isOwn || suspicion.wanted > 0))
-      this.#stepIn(nowMs, isOwn ? suspicion.minMs : firstCheckMs(suspicion.minMs), slot, suspicion);
+      this.#stepIn(nowMs, isOwn ? suspicion.minMs : firstCheckMs(suspicion.minMs), running);
   }
 
   confirm(nowMs: number, slot: number, accuser: string): boolean {
-    const suspicion = this.#running[slot];
-    if (!suspicion?.confirm(nowMs, accuser)) return false;
-    this.#context.suspicionLog.confirmed(nowMs, accuser, suspicion);
+    const running = this.#running(slot);
+    if (!running?.suspicion.confirm(nowMs, accuser)) return false;
+    this.#context.suspicionLog.confirmed(nowMs, accuser, running.suspicion);
     this.#context.stats.suspicionsConfirmed++;
-    this.#schedule(slot, suspicion);
+    this.#scheduleEnd(running);
     return true;
   }
 
   end(slot: number): Suspicion | undefined {
-    const suspicion = this.#running[slot];
-    if (suspicion === undefined) return undefined;
-    this.#context.timers.cancel(suspicion.token);
-    this.#context.timers.cancel(suspicion.remindToken);
-    this.#running[slot] = undefined;
-    this.#polls.get(slot)?.close();
-    this.#polls.delete(slot);
-    return suspicion;
+    const running = this.#running(slot);
+    if (running === undefined) return undefined;
+    if (running.stage !== 'dead') take(running, 'update');
+    this.#context.timers.cancel(running.endToken);
+    this.#context.timers.cancel(running.stepToken);
+    this.#investigations.remove('suspicion', running);
+    running.poll?.close();
+    return running.suspicion;
   }
 
   /** Repeats a witnessed suspicion to the suspect, or checks any other. */
   onStep(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
-    const suspicion = this.#running[slot];
-    if (suspicion?.remindToken !== token) return;
-    suspicion.wasLate ||= isLateOnRing(this.#context.config, nowMs - dueMs);
-    if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, slot, suspicion);
+    const running = this.#running(slot);
+    if (running?.stepToken !== token) return;
+    const { suspicion } = running;
+    running.wasLate ||= isLateOnRing(this.#context.config, nowMs - dueMs);
+    if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, running);
     else {
-      this.#check(nowMs, slot, suspicion);
+      this.#check(nowMs, running);
       // A suspicion that nobody confirms lasts long enough for the suspect to return unnoticed.
-      this.#stepIn(nowMs, suspicion.minMs, slot, suspicion);
+      this.#stepIn(nowMs, suspicion.minMs, running);
     }
   }
 
   /** The time of a suspicion is over (protocol §9.6). */
   onEnd(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const { config, members, self, stats } = this.#context;
-    const suspicion = this.#running[slot];
-    if (suspicion?.token !== token) return;
-    const poll = this.#polls.get(slot);
-    let waitMs = this.#deferralMs(nowMs, nowMs - dueMs, suspicion, poll);
-    if (poll?.witness !== undefined) {
-      // Only the suspect can end this. The witness passes the suspicion on, and answers the next with the refutation.
-      this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.witness);
+    const running = this.#running(slot);
+    if (running?.endToken !== token) return;
+    const { poll } = running;
+    const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
+    if (poll?.vetoer !== undefined) {
+      take(running, 'veto');
+      // The voter passes the suspicion on, and answers the next poll with the refutation.
+      this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.vetoer);
       poll.close();
-      this.#startPoll(nowMs, slot);
-      waitMs = config.fastSuspicionMs;
+      running.poll = this.#startPoll(nowMs, slot);
+      stats.verdictsDeferred++;
+      this.#postpone(running, nowMs + config.fastSuspicionMs);
+    } else if (deferralMs > 0) {
+      take(running, 'deferral');
+      stats.verdictsDeferred++;
+      this.#postpone(running, nowMs + deferralMs);
+    } else {
+      take(running, running.stage === 'unverified' && members.ext(slot) === 0 ? 'plain timeout' : 'timeout');
+      if (running.stage === 'dead') this.#declareDead(nowMs, running);
+      else {
+        this.#check(nowMs, running);
+        this.#postpone(running, nowMs + 2 * this.#checks.durationMs(slot));
+      }
     }
-    if (waitMs > 0) stats.verdictsDeferred++;
-    // A member of memberlist is treated as memberlist treats it.
-    else if (!suspicion.isChecked && members.ext(slot) !== 0) {
-      this.#check(nowMs, slot, suspicion);
-      waitMs = 2 * this.#checks.durationMs(slot);
-    }
-    if (waitMs > 0) {
-      suspicion.postpone(nowMs + waitMs);
-      this.#schedule(slot, suspicion);
-      return;
-    }
+  }
+
+  #running(slot: number): RunningSuspicion | undefined {
+    return this.#investigations.get('suspicion', slot);
+  }
+
+  #declareDead(nowMs: number, { slot, poll }: RunningSuspicion): void {
+    const { members, stats } = this.#context;
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // A lost poll suggests that many leaders have failed too. The witnesses are known to be alive.
+    // A lost poll suggests that many leaders have failed too. The voters are known to be alive.
     if (evidence === 0) poll?.announce();
   }
 
-  /** After a pause of this process, timers are due while refutations and votes are still unread (protocol §12.3). */
-  #deferralMs(nowMs: number, lateMs: number, suspicion: Suspicion, poll: MajorityPoll | undefined): number {
+  /** How much longer a suspicion lasts whose timer has fired (protocol §12.3). */
+  #deferralMs(nowMs: number, lateMs: number, running: RunningSuspicion): number {
     const { config } = this.#context;
-    const isLate = isLateOnRing(config, lateMs);
-    const readsFirst =
-      !suspicion.isPostponed &&
-      (lateMs > config.probeTimeoutMs || (isLate && poll?.isWon === false && !poll.isUndecided));
-    const isOverloaded = isLate || suspicion.wasLate || suspicion.isPostponed || poll?.isLate;
-    const awaitsPoll =
-      poll?.isUndecided && isOverloaded && nowMs - Math.max(suspicion.startMs, poll.answeredMs) < POLL_WAIT_MS;
-    const waitMs = readsFirst ? config.probeTimeoutMs : awaitsPoll ? Math.max(1, config.ringTimeoutMs >> 1) : 0;
-    return Math.max(waitMs, poll?.vetoMs ?? 0);
+    let waitMs = 0;
+    if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
+    else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
+    return Math.max(waitMs, running.poll?.vetoMs ?? 0);
   }
 
-  #startPoll(nowMs: number, slot: number): void {
-    const poll = this.#pollster.open(nowMs, slot);
-    if (poll) this.#polls.set(slot, poll);
-    else this.#polls.delete(slot);
+  /** After a pause of this process, timers are due before the socket is read. That is granted once. */
+  #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
+    const { config } = this.#context;
+    if (suspicion.isPostponed) return false;
+    // A short delay matters only to a poll that lacks votes, and will not wait for them anyway.
+    const lacksVotes = poll?.isWon === false && !poll.isUndecided;
+    return lateMs > config.probeTimeoutMs || (lacksVotes && isLateOnRing(config, lateMs));
+  }
+
+  /** Under overload votes are late, and an unconfirmed declaration would make every member check it. */
+  #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll, wasLate }: RunningSuspicion): boolean {
+    if (!poll?.isUndecided) return false;
+    const isOverloaded = isLateOnRing(this.#context.config, lateMs) || wasLate || suspicion.isPostponed || poll.isLate;
+    return isOverloaded && nowMs - Math.max(suspicion.startMs, poll.answeredMs) < pollWaitMs(lateMs);
+  }
+
+  #startPoll(nowMs: number, slot: number): MajorityPoll | undefined {
+    const poll = this.#polls.open(nowMs, slot);
     poll?.send();
+    return poll;
   }
 
-  #check(nowMs: number, slot: number, suspicion: Suspicion): void {
-    this.#checks.add(slot, this.#context.members.incarnation(slot), () => {
-      suspicion.isChecked = true;
+  #check(nowMs: number, running: RunningSuspicion): void {
+    this.#checks.add(running.slot, this.#context.members.incarnation(running.slot), () => {
+      if (running.stage === 'unverified') take(running, 'silence');
     });
     this.#checks.start(nowMs);
   }
 
-  #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
+  #remind(nowMs: number, running: RunningSuspicion): void {
     const { config, members, self } = this.#context;
-    this.#direct.sendSuspect(slot, members.incarnation(slot), self.name);
+    this.#direct.sendSuspect(running.slot, members.incarnation(running.slot), self.name);
     // Each attempt of the poll needs the time of two reminders.
-    if (suspicion.reminders++ % 2 === 0) this.#polls.get(slot)?.send();
-    this.#stepIn(nowMs, reminderMs(config), slot, suspicion);
+    if (running.reminders++ % 2 === 0) running.poll?.send();
+    this.#stepIn(nowMs, reminderMs(config), running);
   }
 
-  #stepIn(nowMs: number, delayMs: number, slot: number, suspicion: Suspicion): void {
-    suspicion.remindToken = this.#context.timers.schedule(nowMs + Math.max(1, Math.ceil(delayMs)), TIMER.remind, slot);
+  #stepIn(nowMs: number, delayMs: number, running: RunningSuspicion): void {
+    const dueMs = nowMs + Math.max(1, Math.ceil(delayMs));
+    running.stepToken = this.#context.timers.schedule(dueMs, TIMER.remind, running.slot);
   }
 
-  #schedule(slot: number, suspicion: Suspicion): void {
+  #postpone(running: RunningSuspicion, untilMs: number): void {
+    running.suspicion.postpone(untilMs);
+    this.#scheduleEnd(running);
+  }
+
+  #scheduleEnd(running: RunningSuspicion): void {
     const { timers } = this.#context;
-    timers.cancel(suspicion.token);
-    if (suspicion.isOwn) timers.urge(suspicion.deadlineMs);
-    suspicion.token = timers.schedule(suspicion.deadlineMs, TIMER.suspicion, slot);
+    const { deadlineMs, isOwn } = running.suspicion;
+    timers.cancel(running.endToken);
+    if (isOwn) timers.urge(deadlineMs);
+    running.endToken = timers.schedule(deadlineMs, TIMER.suspicion, running.slot);
   }
+}
+
+function take(running: RunningSuspicion, event: EventOf<typeof SUSPICION>): void {
+  running.stage = SUSPICION.transition(running.stage, event);
 }

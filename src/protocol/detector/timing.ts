@@ -31,21 +31,21 @@ export const AWAITS_LIST_MS = 2000;
 /** The direct and the indirect stage of a ring probe together. An indirect ping takes two round trips. */
 export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
 
-/** Relays that we ask late still need their time, and we will read their answers late too. */
-export const lateRelaysMs = (config: Config, lateMs: number): number =>
+/** Indirect probers that we ask late still need their time, and we will read their answers late too. */
+export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
 
 /** For an answer over a stream, which takes two round trips. */
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
 /** How long we go on asking a member that others do not hear either. Its suspicion is shorter by the same time. */
-export const doubtMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
+export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
-/** Between the three pings of a doubt. */
-export const doubtStepMs = (config: Config): number => Math.ceil(doubtMs(config) / 3);
+/** Between the three pings of the stage `confirming`. */
+export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
-/** The suspicion that follows a doubt. */
-export const witnessedMs = (config: Config): number => config.fastSuspicionMs - doubtMs(config);
+/** The suspicion that follows the stage `confirming`. */
+export const witnessedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
 
 /** With five reminders a suspect usually learns of its suspicion even when four of five packets are lost. */
 export const reminderMs = (config: Config): number => Math.ceil(witnessedMs(config) / 5);
@@ -62,9 +62,10 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
 
 /**
  * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail.
+ * unconfirmed declaration, which adds to the overload and makes further polls fail. A vote waits for a CPU four
+ * times, each about as long as our timer did.
  */
-export const POLL_WAIT_MS = 2000;
+export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
 /** Failed members count as part of the cluster for this long: they may be the other side of a partition. */
 export const SIZE_KEPT_MS = 3_600_000;

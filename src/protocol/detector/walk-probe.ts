@@ -8,6 +8,7 @@ import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
 import { policyOf, SWIM } from './policies.ts';
 import { isLateOnWalk, lossyLinkMs, walkProbeMs } from './timing.ts';
+import { type EventOf, type StageOf, WALK_PROBE } from './transitions.ts';
 
 /** The layers use the acks of probes. */
 export interface AckReaders {
@@ -27,14 +28,14 @@ const STREAM_PING_VERSION = 3;
 const NACK_VERSION = 4;
 
 /**
- * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks relays, and tries a stream. Without an
+ * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks indirect probers, and tries a stream. Without an
  * ack at the end of the period the member is suspected, but a late timer defers that once: the ack may be unread.
  */
 export class WalkProbe extends Ping<ProbeParts> {
   readonly #walk: Walk;
   readonly #request: number;
   readonly #startUs = this.#nowUs();
-  #stage: 'direct' | 'indirect' | 'deferred' = 'direct';
+  #stage: StageOf<typeof WALK_PROBE> = 'direct';
   #nacksExpected = 0;
   #nacksReceived = 0;
   /** The system refused our packet. Then a later ack says nothing about our own health. */
@@ -66,6 +67,7 @@ export class WalkProbe extends Ping<ProbeParts> {
       if (config.probeEvents && this.isSameProcess)
         emit({ type: 'probe', member: members.info(this.slot), rttMs: nowMs - this.startMs });
     } else stats.probesAckedIndirectly++;
+    this.#take('ack');
     this.#finish(nowMs, true);
   }
 
@@ -78,18 +80,26 @@ export class WalkProbe extends Ping<ProbeParts> {
   onUnreachable(nowMs: number): void {
     if (this.#stage !== 'direct') return;
     this.#isUnreachable = true;
+    this.#take('unreachable');
     this.#askOthers(nowMs);
   }
 
   override onStep(nowMs: number, lateMs: number): void {
     if (this.#stage !== 'direct') return;
     const { config, stats } = this.port.context;
+    if (isLateOnWalk(config, lateMs) && this.#request === 0 && this.#isOnRing) {
+      this.#take('overload');
+      stats.probesDoubted++;
+      this.#finish(nowMs, false);
+      return;
+    }
     this.port.pace.disturb(nowMs);
     // A late timer must not reduce the time that others have for their answers.
     if (isLateOnWalk(config, lateMs)) {
       this.endAt(this.endMs + lateMs);
       stats.verdictsDeferred++;
     }
+    this.#take('timeout');
     this.#askOthers(nowMs);
   }
 
@@ -97,12 +107,13 @@ export class WalkProbe extends Ping<ProbeParts> {
     const { awareness, config, members, reachability, scope, stats, unverified } = this.port.context;
     const { slot } = this;
     if (this.#stage !== 'deferred' && isLateOnWalk(config, lateMs)) {
-      this.#stage = 'deferred';
+      this.#take('late timer');
       this.endAt(nowMs + config.probeTimeoutMs);
       stats.verdictsDeferred++;
       return;
     }
     if (this.#isAckedByStream) {
+      this.#take('ack');
       stats.probesAckedByStream++;
       reachability.onStreamAck();
       if (this.isSameProcess) this.port.membership.onHeard(slot);
@@ -111,27 +122,38 @@ export class WalkProbe extends Ping<ProbeParts> {
     if (this.#isAckedByStream) return;
     // One of us may have moved to another zone.
     if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot)) {
+      this.#take('outdated');
       stats.probesMoot++;
       return;
     }
-    // An unverified member may not exist, or be unknown to the relays. Its silence says nothing about our health.
+    // An unverified member may not exist, or be unknown to the probers. Its silence says nothing about our health.
     if (!unverified.isUnverified(slot))
       awareness.apply(this.#nacksExpected > 0 ? this.#nacksExpected - this.#nacksReceived : 1);
     unverified.onSilence(slot);
     if (this.#isOurFault(nowMs)) {
+      this.#take('no nack');
       stats.probesDoubted++;
       return;
     }
     stats.probesFailed++;
-    if (policyOf(this.port.context, slot) === SWIM || !this.isCurrent() || unverified.isLikelyFake(slot))
-      this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
-    // Its suspicion would be short, and three relays are too few to know that nobody hears it.
-    else if (this.#nacksReceived > 0) this.#walk.ring.probe(slot);
-    else this.port.suspicions.accuse(nowMs, this, false, undefined);
+    const isOnRing = this.#isOnRing;
+    this.#take(isOnRing && this.#nacksReceived > 0 ? 'nack' : 'silence');
+    if (this.#stage === 'ring probe') this.#walk.ring.probe(slot);
+    else if (isOnRing) this.port.suspicions.accuse(nowMs, this, false, undefined);
+    else this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
+  }
+
+  /** True when the ring watches the member too. */
+  get #isOnRing(): boolean {
+    const { context } = this.port;
+    return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelyFake(this.slot);
+  }
+
+  #take(event: EventOf<typeof WALK_PROBE>): void {
+    this.#stage = WALK_PROBE.transition(this.#stage, event);
   }
 
   #askOthers(nowMs: number): void {
-    this.#stage = 'indirect';
     const { config, kernels, members, scope, unverified } = this.port.context;
     if (!this.isSameProcess) return;
     // The address of a member that probably does not exist may belong to somebody else. It gets two packets at most.
@@ -140,10 +162,10 @@ export class WalkProbe extends Ping<ProbeParts> {
       return;
     }
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, this.slot);
-    for (const relay of pickedSlots(kernels.table, picked)) {
-      const nack = members.protocolMax(relay) >= NACK_VERSION;
+    for (const prober of pickedSlots(kernels.table, picked)) {
+      const nack = members.protocolMax(prober) >= NACK_VERSION;
       if (nack) this.#nacksExpected++;
-      this.viaRelay(relay, nack);
+      this.viaProber(prober, nack);
     }
     if (config.disableTcpPings || members.protocolMax(this.slot) < STREAM_PING_VERSION) return;
     this.viaStream(this.endMs, (ok) => {

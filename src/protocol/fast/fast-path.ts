@@ -18,6 +18,8 @@ export interface FastPathParts {
   readonly context: Context;
   readonly outbox: Outbox;
   readonly queue: UpdateQueue;
+  /** The leader of our slice has changed, or has new metadata. */
+  readonly onLeader: (slot: number) => void;
   /** Plans several state exchanges, the first after one to two times `delayMs`. */
   planExchanges(nowMs: number, delayMs: number): void;
   readonly listSender: (slots: Uint32Array) => ListSender;
@@ -42,7 +44,7 @@ export class FastPath implements UrgentPath {
     const { context } = parts;
     this.#context = context;
     this.#parts = parts;
-    this.leaders = new SliceLeaders(context);
+    this.leaders = new SliceLeaders(context, parts.onLeader);
     this.lists = new JoinLists(context, this.leaders, parts.listSender);
     this.#twoHop = new TwoHop(context, parts.outbox, this.leaders);
   }

@@ -23,6 +23,7 @@ export class SliceLeaders {
   /** True when we led our slice at the last update(). */
   isLeader = false;
   readonly #context: Context;
+  readonly #onLeader: (slot: number) => void;
   readonly #ownRank: number;
   /** The leader of our slice. Slot -1: it has to be searched for. */
   readonly #leader: Leader = nobody();
@@ -38,8 +39,9 @@ export class SliceLeaders {
   /** Leaders by slice, once we have had an update of our own. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
 
-  constructor(context: Context) {
+  constructor(context: Context, onLeader: (slot: number) => void) {
     this.#context = context;
+    this.#onLeader = onLeader;
     this.#ownRank = sliceRank(ringPosition(context.self.name));
   }
 
@@ -122,6 +124,7 @@ export class SliceLeaders {
     // The slot will be reused for another member.
     if (this.#followers !== undefined && !members.isUsed(slot)) this.#followers = undefined;
     if (slot === this.#leader.slot) {
+      this.#onLeader(slot);
       if (isEligible(this.#context, slot) && members.generation(slot) === this.#leader.generation) return false;
       this.#leader.slot = -1;
       return !members.isSelf(slot);
@@ -185,7 +188,9 @@ export class SliceLeaders {
     leader.slot = slot;
     leader.generation = this.#context.members.generation(slot);
     leader.rank = rank;
-    if (leader === this.#leader) watchRow(this.#context.kernels.table, 'leader', slot);
+    if (leader !== this.#leader) return;
+    watchRow(this.#context.kernels.table, 'leader', slot);
+    this.#onLeader(slot);
   }
 
   /** Slots of the members to which we send our own updates: the other leaders, or all members of a small cluster. */

@@ -14,7 +14,6 @@ export class WatchTargets {
   #slot = -1;
   #generation = 0;
   #target: WatchTarget | undefined;
-  #probe: CrashProbe | undefined;
 
   constructor(parts: ProbeParts, ring: Ring) {
     this.#parts = parts;
@@ -23,8 +22,9 @@ export class WatchTargets {
 
   /** The host of this member has closed our watch connection, and has refused a new one. */
   onRefused(slot: number): void {
-    this.#probe?.close();
-    this.#probe = new CrashProbe(this.#parts, slot);
+    // There is one watch connection, so an earlier refusal is outdated.
+    for (const probe of this.#parts.investigations.all('crashProbe')) probe.end('outdated');
+    new CrashProbe(this.#parts, slot);
   }
 
   /** Reports a member that takes no connections, although its heartbeats arrive. */

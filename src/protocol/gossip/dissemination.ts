@@ -16,8 +16,11 @@ const LIKELY_FAKE_TRANSMITS = 3;
 
 const runChange = new ChangeView();
 
-/** Sends the update bytes[start, end) about a member to the members outside of our Scope. */
-export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: number) => void;
+/** Brings updates to the members outside of our Scope. */
+export interface Forwarder {
+  /** Sends the update bytes[start, end) about a member. Only a relay of its zone does. */
+  pass(slot: number, bytes: Uint8Array, start: number, end: number): void;
+}
 
 /**
  * Outgoing membership updates (protocol §10). Each takes the routes that the UrgentPath gives it. Those for gossip
@@ -74,7 +77,7 @@ export class Dissemination {
     )
       return;
     const route = this.#route(urgency);
-    if (route === 0) this.#unqueue(slot);
+    if (route === 0 && !this.#context.scope.isRelay) this.#unqueue(slot);
     else if (members.status(slot) === status && members.incarnation(slot) === entry.incarnation) {
       const start = this.#queue.open();
       this.#stage(start, members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser), slot, 0, route);
@@ -148,7 +151,7 @@ export class Dissemination {
   }
 
   #needsBytes(route: number): boolean {
-    return this.#forward !== undefined || (route & ~ROUTE.gossip) !== 0;
+    return this.#context.scope.isRelay || (route & ~ROUTE.gossip) !== 0;
   }
 
   /**
@@ -189,7 +192,7 @@ export class Dissemination {
   #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;
-    this.#forward?.(slot, u8, start, end);
+    this.#forward?.pass(slot, u8, start, end);
     if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
       this.#unqueue(slot);
       return;

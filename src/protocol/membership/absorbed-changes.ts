@@ -36,7 +36,8 @@ export class AbsorbedChanges {
     if (unread === 0) return false;
     const end = journalEnd(table);
     for (let n = end - unread; n < end; n++) {
-      if (entry.of(table, n).kind === CHANGE_KIND.dead) this.#onGone(nowMs);
+      context.scope.onMemberChange(entry.of(table, n).slot);
+      if (entry.kind === CHANGE_KIND.dead) this.#onGone(nowMs);
       else this.#onAlive(nowMs);
     }
     context.config.memberLog?.copy();

@@ -1,4 +1,4 @@
-import type { PacketCodec } from '../../kernels/contract.ts';
+import { ABSORB, type PacketCodec } from '../../kernels/contract.ts';
 import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { MESSAGE, STATUS } from '../../wire/constants.ts';
@@ -54,6 +54,20 @@ export class Gate {
     this.#masksPorts = config.protocolVersion === 1;
     const acceptsAlive = !this.#isPrivate && config.aliveFilter === undefined && !this.#masksPorts;
     this.isOpen = acceptsAlive && !context.scope.isPart;
+  }
+
+  /**
+   * The ABSORB bits of what needs no filter(). A living member's address is allowed, so only newcomers have to be checked
+   * against the networks. The table knows no zones: it believes only a leader in our zone, which has applied the same
+   * rules as we would, and it leaves pings to the engine, which counts the traffic between zones. `leader` is a slot.
+   */
+  absorbable(leader: number): number {
+    const { config, scope, self } = this.#context;
+    const hasFastPath = self.isFast && config.urgentNews && config.extensions;
+    if (!hasFastPath || config.aliveFilter !== undefined || this.#masksPorts) return 0;
+    const bits = this.#isPrivate ? ABSORB.all & ~ABSORB.joins : ABSORB.all;
+    if (!scope.isPart) return bits;
+    return leader >= 0 && scope.isNear(leader) ? bits & (ABSORB.fromLeader | ABSORB.joins) : 0;
   }
 
   /** True when packets and streams from this address are accepted (`allowedCidrs`). Refusals are counted. */

@@ -1,0 +1,82 @@
+import { assert } from '../../util/assert.ts';
+import type { Suspicion } from '../table/suspicion.ts';
+import type { MajorityPoll } from './majority-poll.ts';
+import type { CHECK, CRASH_PROBE, EventOf, RING_PROBE, StageOf, SUSPICION } from './transitions.ts';
+
+/** A suspicion with its timers. It exists exactly while the suspect's row has ROW_FLAG.suspicion. */
+export interface RunningSuspicion {
+  readonly slot: number;
+  readonly suspicion: Suspicion;
+  stage: StageOf<typeof SUSPICION>;
+  /** Only our own suspicions on the ring have one. */
+  poll: MajorityPoll | undefined;
+  /** Of the timers for the end, and for the next packet to the suspect. 0 = none. */
+  endToken: number;
+  stepToken: number;
+  reminders: number;
+  /** A step's timer has fired late. */
+  wasLate: boolean;
+}
+
+/** An accusation that counts only if the accused does not answer us. */
+export interface Accusation {
+  readonly slot: number;
+  readonly generation: number;
+  readonly incarnation: number;
+  stage: StageOf<typeof CHECK>;
+  /** A dead message from a living member. The states and packets of returning members are mostly wrong. */
+  isCredible: boolean;
+  /** undefined when the accused only has to hear of it. */
+  onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
+}
+
+/**
+ * What this member is doing about another one that may have failed. Each procedure owns its pings, its poll and its
+ * timers. They overlap, because evidence comes from independent sources and the first conclusive one decides: a
+ * connection may be refused during a ring probe, and another member's declaration may arrive during our suspicion.
+ */
+interface Procedures {
+  ringProbe: { readonly slot: number; readonly stage: StageOf<typeof RING_PROBE>; readonly isSkipped: boolean };
+  crashProbe: { readonly slot: number; end(event: EventOf<typeof CRASH_PROBE>): void };
+  suspicion: RunningSuspicion;
+  check: Accusation;
+}
+
+type Kind = keyof Procedures;
+
+/** One record for each member under investigation. A healthy cluster has none. */
+export class Investigations {
+  readonly #bySlot = new Map<number, Partial<Procedures>>();
+  readonly #counts: Record<Kind, number> = { ringProbe: 0, crashProbe: 0, suspicion: 0, check: 0 };
+
+  count(kind: Kind): number {
+    return this.#counts[kind];
+  }
+
+  get<K extends Kind>(kind: K, slot: number): Procedures[K] | undefined {
+    return this.#bySlot.get(slot)?.[kind] as Procedures[K] | undefined;
+  }
+
+  /** In the order of their slots. */
+  all<K extends Kind>(kind: K): Procedures[K][] {
+    const found = [...this.#bySlot.keys()].flatMap((slot) => this.get(kind, slot) ?? []) as Procedures[K][];
+    return found.sort((a, b) => a.slot - b.slot);
+  }
+
+  add<K extends Kind>(kind: K, procedure: Procedures[K]): void {
+    const record = this.#bySlot.get(procedure.slot) ?? {};
+    assert(record[kind] === undefined, 'a member has at most one procedure of each kind');
+    record[kind] = procedure;
+    this.#bySlot.set(procedure.slot, record);
+    this.#counts[kind]++;
+  }
+
+  /** Does nothing when another procedure has taken its place. */
+  remove<K extends Kind>(kind: K, procedure: Procedures[K]): void {
+    const record = this.#bySlot.get(procedure.slot);
+    if (record?.[kind] !== procedure) return;
+    delete record[kind];
+    this.#counts[kind]--;
+    if (Object.keys(record).length === 0) this.#bySlot.delete(procedure.slot);
+  }
+}

@@ -1,0 +1,134 @@
+// The state machines of the failure detector (docs/internals/fast-detection.md, which is drawn from these tables).
+// Every change of a stage goes through StateMachine.transition(), and the simulator must take every row.
+import { assert } from '../../util/assert.ts';
+
+/** As the origin of a transition: every stage that is not final. */
+export const ANY = '*';
+
+export interface Transition<Stage extends string = string, Event extends string = string> {
+  readonly from: Stage | typeof ANY;
+  readonly event: Event;
+  readonly to: Stage;
+  /** How often the engines of this thread have taken it. */
+  count: number;
+}
+
+/** The stages of one procedure. It begins in the stage of the first row, and a stage without a row is final. */
+export class StateMachine<Stage extends string, Event extends string> {
+  readonly name: string;
+  readonly transitions: readonly Transition<Stage, Event>[];
+
+  constructor(name: string, rows: readonly (readonly [Stage | typeof ANY, Event, Stage])[]) {
+    this.name = name;
+    this.transitions = rows.map(([from, event, to]) => ({ from, event, to, count: 0 }));
+  }
+
+  isFinal(stage: Stage): boolean {
+    return !this.transitions.some(({ from }) => from === stage);
+  }
+
+  /** Returns the next stage. The event must be possible in this one. */
+  transition(stage: Stage, event: Event): Stage {
+    const row = this.transitions.find((one) => one.event === event && (one.from === stage || one.from === ANY));
+    if (row === undefined || this.isFinal(stage)) assert(false, `a ${this.name} in stage ${stage} takes ${event}`);
+    row.count++;
+    return row.to;
+  }
+}
+
+export type StageOf<Machine> = Machine extends StateMachine<infer Stage, string> ? Stage : never;
+export type EventOf<Machine> = Machine extends { transitions: readonly { event: infer Event }[] } ? Event : never;
+
+/** SWIM's probe of the next member in round-robin order (protocol §11.2). */
+export const WALK_PROBE = new StateMachine('round-robin probe', [
+  ['direct', 'timeout', 'indirect'],
+  // The system has reported an ICMP error, so no ack can come.
+  ['direct', 'unreachable', 'indirect'],
+  // Our timer is late, so the ack probably is too. Asking others would make 17 packets of 2, and the ring watches anyway.
+  ['direct', 'overload', 'inconclusive'],
+  // The ack may be unread. This is granted once, or an overloaded member would never decide.
+  ['indirect', 'late timer', 'deferred'],
+  ['deferred', 'silence', 'suspect'],
+  ['indirect', 'silence', 'suspect'],
+  // A suspicion on the ring is short, and three nacks are too few to know that nobody hears the member.
+  [ANY, 'nack', 'ring probe'],
+  // Not even a nack has come, although other packets do: our own are probably being lost.
+  [ANY, 'no nack', 'inconclusive'],
+  [ANY, 'ack', 'alive'],
+  [ANY, 'outdated', 'dropped'],
+]);
+
+/** The probe of a successor whose heartbeat is missing (protocol §24.2). */
+export const RING_PROBE = new StateMachine('ring probe', [
+  ['direct', 'timeout', 'indirect'],
+  // Our timer is late, so the ack probably is too. Asking others would add a dozen packets for a living member.
+  ['direct', 'overload', 'deferred'],
+  ['deferred', 'timeout', 'indirect'],
+  // A member that is only busy answers a little later, while a suspicion and its refutation would reach everybody.
+  ['indirect', 'nack', 'confirming'],
+  // The indirect probers may be busy or dead, or the fault may be ours (Lifeguard).
+  ['indirect', 'no nack', 'repeated'],
+  // Only members of the fast profile send their nacks in time.
+  ['indirect', 'no prober', 'suspect'],
+  // Somebody on the path may repeat the heartbeats of a dead member, so they do not prove that it lives.
+  ['indirect', 'heartbeats', 'stream'],
+  ['repeated', 'nack', 'confirming'],
+  // A member that is cut off would otherwise accuse one successor after the other.
+  ['repeated', 'no nack', 'inconclusive'],
+  ['repeated', 'heartbeats', 'stream'],
+  ['confirming', 'silence', 'suspect'],
+  // The probe began among two members. A third has joined since, and has not answered either.
+  ['confirming', 'no nack', 'inconclusive'],
+  ['confirming', 'heartbeats', 'stream'],
+  ['confirming', 'veto', 'alive'],
+  ['stream', 'silence', 'suspect'],
+  [ANY, 'ack', 'alive'],
+  [ANY, 'outdated', 'dropped'],
+]);
+
+/** The probe of a member whose host refuses connections (protocol §24.10). */
+export const CRASH_PROBE = new StateMachine('crash probe', [
+  ['pinging', 'refusals', 'dead'],
+  // A firewall may refuse only us. The ring decides.
+  ['pinging', 'timeout', 'inconclusive'],
+  ['pinging', 'ack', 'alive'],
+  ['pinging', 'outdated', 'dropped'],
+]);
+
+/** A suspicion, ours or another member's (protocol §12). Ours is verified at once, because our probe has failed. */
+export const SUSPICION = new StateMachine('suspicion', [
+  // An accuser that was cut off is wrong about everybody, so we ask the suspect ourselves.
+  ['unverified', 'silence', 'verified'],
+  // It waits for that check.
+  ['unverified', 'timeout', 'unverified'],
+  // A member of memberlist is treated as memberlist treats it.
+  ['unverified', 'plain timeout', 'dead'],
+  // A voter has heard the suspect. Only the suspect can end a suspicion, so the voter passes it on.
+  ['verified', 'veto', 'verified'],
+  // Refutations or votes may be unread, or on their way.
+  ['verified', 'deferral', 'verified'],
+  ['unverified', 'deferral', 'unverified'],
+  ['verified', 'timeout', 'dead'],
+  // The suspect has refuted it or left, or another member has declared it dead.
+  [ANY, 'update', 'closed'],
+]);
+
+/** The majority poll that lets others believe a dead declaration without a check (protocol §12.5). */
+export const POLL = new StateMachine('majority poll', [
+  ['open', 'majority', 'won'],
+  ['open', 'veto', 'vetoed'],
+  // A nack comes early, and an ack may follow.
+  ['won', 'veto', 'vetoed'],
+]);
+
+/** Our own check of an accusation that no majority has confirmed (protocol §12.4). */
+export const CHECK = new StateMachine('check', [
+  ['queued', 'free place', 'pinging'],
+  ['pinging', 'silence', 'applied'],
+  // Accusations that came together are checked by sample. Once one has proved wrong, each gets its own check.
+  ['pinging', 'other ack', 'queued'],
+  ['pinging', 'ack', 'alive'],
+  [ANY, 'outdated', 'dropped'],
+]);
+
+export const STATE_MACHINES = [WALK_PROBE, RING_PROBE, CRASH_PROBE, SUSPICION, POLL, CHECK] as const;

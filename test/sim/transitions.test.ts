@@ -1,0 +1,20 @@
+// A row of the detector's state machines that no simulation takes is either untested or unreachable.
+import { expect, it } from 'vitest';
+import { RING_PROBE, STATE_MACHINES } from '../../src/protocol/detector/transitions.ts';
+import { playSkirmish } from '../helpers/skirmish.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+
+// The rarest rows need some hundred runs, so there is no short form.
+it.runIf(sweep(false, true))('the simulator takes every transition of the failure detector', SWEEP, () => {
+  const untaken = () =>
+    STATE_MACHINES.flatMap(({ name, transitions }) =>
+      transitions.filter(({ count }) => count === 0).map(({ from, event }) => `${name}: ${from}, ${event}`),
+    );
+  for (let seed = 1; seed <= 2000 && untaken().length > 0; seed++) playSkirmish(seed);
+  expect(untaken()).toEqual([]);
+});
+
+it('an event that is impossible in a stage is refused, and so is any in a final stage', () => {
+  expect(() => RING_PROBE.transition('direct', 'veto')).toThrow('a ring probe in stage direct takes veto');
+  expect(() => RING_PROBE.transition('suspect', 'ack')).toThrow('a ring probe in stage suspect takes ack');
+});
