@@ -16,6 +16,8 @@ import type { Load, Reading } from './process.ts';
 
 const BUSES = ['hearsay', 'Redis', 'NATS'];
 const ROUND_MS = 800;
+/** Rounds that do not count. V8 needs some thousand messages to compile their path, as in any running service. */
+const WARM_UP_ROUNDS = 4;
 /** A round that has not ended after this time has lost a message, ms. */
 const LIMIT_MS = 60_000;
 
@@ -113,10 +115,10 @@ for (const count of numbersOf('processes', 2)) {
   while (all.length < count) all.push((await startProcess(all.length, count, { ...ports, seed }))[0]);
   for (const bytes of numbersOf('bytes', 1)) {
     const results = BUSES.map((): Result[] => []);
-    // The contenders take turns, so that noise hits all alike. Round 0 warms up.
-    for (let round = 0; round <= rounds; round++)
+    // The contenders take turns, so that noise hits all alike.
+    for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++)
       for (const [i, bus] of BUSES.entries()) results[i]?.push(await measure(publisher, bus, bytes));
-    for (const list of results) list.shift();
+    for (const list of results) list.splice(0, WARM_UP_ROUNDS);
     ours.push(...(results[0] ?? []));
     rows.push(`| ${count} processes, ${bytes.toLocaleString('en')} B | ${results.map(cellOf).join(' | ')} |`);
   }
@@ -132,7 +134,7 @@ const lines = [
   '|---|--:|--:|--:|',
   ...rows,
   '',
-  `Messages per second, and CPU time per message of all processes and the broker; then the time of a message and its echo. Medians of ${rounds} rounds. During hearsay's ${sum('messages')} messages, ${sum('connections')} TCP connections were opened. ${methodLine('make pubsub')}`,
+  `Messages per second, and CPU time per message of all processes and the broker; then the time of a message and its echo. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. During hearsay's ${sum('messages')} messages, ${sum('connections')} TCP connections were opened. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);
