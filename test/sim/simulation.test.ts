@@ -177,6 +177,11 @@ describe('the simulator', () => {
     sim.run(5000);
     expect(() => calm.end(sim, 1000)).toThrow(/packets in \d periods of 4 members, expected at most/);
 
+    calm.begin(sim);
+    const nowhere = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
+    for (let i = 0; i < 500; i++) sim.act('n0', (engine, now) => engine.reconnect(now, 'gone', nowhere));
+    expect(() => calm.end(sim, 1000)).toThrow('500 pings for failed members, expected at most 128');
+
     const suspicions = new SuspicionChecker();
     suspicions.begin(sim);
     sim.partition(['n0', 'n1']);

@@ -3,6 +3,7 @@ import type { GossipEvent } from '../../protocol/base/types.ts';
 import { PROOF_PERIODS } from '../../protocol/detector/walk.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
+import { RejoinPings } from './rejoin-pings.ts';
 
 /**
  * Checks that nothing happens without failures (SWIM §2.2): from `begin()` to `end()` no events about
@@ -13,12 +14,18 @@ import type { Checker, Simulation } from '../simulation.ts';
 export class CalmChecker implements Checker {
   readonly name = 'calm';
   #since:
-    | { readonly nowMs: number; readonly packets: number; readonly nodes: ReadonlyMap<string, SimNode> }
+    | {
+        readonly nowMs: number;
+        readonly packets: number;
+        readonly nodes: ReadonlyMap<string, SimNode>;
+        readonly rejoinPings: RejoinPings;
+      }
     | undefined;
 
   /** Starts the check. */
   begin(simulation: Simulation): void {
-    this.#since = { nowMs: simulation.nowMs, packets: packetsOf(simulation), nodes: simulation.nodes };
+    const { nowMs, packetsSent, nodes } = simulation;
+    this.#since = { nowMs, packets: packetsSent, nodes, rejoinPings: new RejoinPings(simulation) };
   }
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
@@ -50,17 +57,12 @@ export class CalmChecker implements Checker {
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }
-    const sent = packetsOf(simulation) - since.packets;
+    const sent = simulation.packetsSent - since.packets - since.rejoinPings.count(simulation);
     if (sent > most)
       throw new Error(
         `${this.name}: ${sent} packets in ${periods} periods of ${members} members, expected at most ${Math.ceil(most)}`,
       );
   }
-}
-
-/** Without the search for failed members, which goes on. */
-function packetsOf({ packetsSent, up }: Simulation): number {
-  return up.reduce((packets, { engine }) => packets - engine.stats.rejoinPings, packetsSent);
 }
 
 /** How many packets a member sends in this time when nothing happens, including answers to them. */

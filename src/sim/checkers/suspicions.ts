@@ -2,6 +2,7 @@ import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
+import { RejoinPings } from './rejoin-pings.ts';
 
 interface Counts {
   readonly probes: number;
@@ -27,11 +28,11 @@ const SLACK = 3;
  */
 export class SuspicionChecker implements Checker {
   readonly name = 'suspicions';
-  #before: Counts | undefined;
+  #before: (Counts & { readonly rejoinPings: RejoinPings }) | undefined;
 
   /** Starts the check. */
   begin(simulation: Simulation): void {
-    this.#before = count(simulation);
+    this.#before = { ...count(simulation), rejoinPings: new RejoinPings(simulation) };
   }
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
@@ -67,8 +68,9 @@ export class SuspicionChecker implements Checker {
       2 * (probes + ringProbes) +
       unanswered * indirectly +
       2 * simulation.up.length;
+    const sent = after.packets - before.packets - before.rejoinPings.count(simulation);
     // One lost packet causes many others at once, so their number varies more than that of single events.
-    this.#compare('packets', after.packets - before.packets, packets, packets + unanswered * indirectly ** 2);
+    this.#compare('packets', sent, packets, packets + unanswered * indirectly ** 2);
   }
 
   #compare(what: string, counted: number, mean: number, variance = mean): void {
@@ -88,6 +90,6 @@ function count({ up }: Simulation): Counts {
     ringProbes: sum((stats) => stats.ringProbesSent),
     ringFailed: sum((stats) => stats.ringProbesFailed),
     heartbeats: sum((stats) => stats.ringBeatsSent),
-    packets: sum((stats) => stats.packetsSent - stats.gossipPackets - stats.urgentPackets - stats.rejoinPings),
+    packets: sum((stats) => stats.packetsSent - stats.gossipPackets - stats.urgentPackets),
   };
 }

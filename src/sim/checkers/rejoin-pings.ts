@@ -1,0 +1,33 @@
+import type { Simulation } from '../simulation.ts';
+
+/** Pings that one member may send at once, and that it may send in each second. */
+const BURST_MAX = 32;
+const PER_MEMBER_MAX = 4;
+/** Pings that the cluster may send in each second for each member that has failed, at the shortest rejoin interval. */
+const PER_FAILURE_MAX = 1.5;
+
+/** Bounds the search for failed members, which goes on while nothing else happens, and which other checkers leave out. */
+export class RejoinPings {
+  readonly #sinceMs: number;
+  readonly #before: number;
+
+  constructor(simulation: Simulation) {
+    this.#sinceMs = simulation.nowMs;
+    this.#before = sentBy(simulation);
+  }
+
+  /** Returns how many were sent since the constructor. Throws when they are too many. */
+  count(simulation: Simulation): number {
+    const { nowMs, up } = simulation;
+    const sent = sentBy(simulation) - this.#before;
+    const failures = Math.max(0, ...up.map(({ engine }) => engine.stats.memberEvents.dead));
+    const perSecond = PER_MEMBER_MAX * up.length + PER_FAILURE_MAX * failures;
+    const most = Math.ceil(BURST_MAX * up.length + (perSecond * (nowMs - this.#sinceMs)) / 1000);
+    if (sent > most) throw new Error(`rejoining: ${sent} pings for failed members, expected at most ${most}`);
+    return sent;
+  }
+}
+
+function sentBy({ up }: Simulation): number {
+  return up.reduce((sum, { engine }) => sum + engine.stats.rejoinPings, 0);
+}
