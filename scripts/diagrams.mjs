@@ -191,7 +191,7 @@ async function detector() {
     );
     return `subgraph cluster_${i} { label="${machine.name}"; labelloc=t; fontsize=14; color="#bbbbbb"; ${[...nodes, ...edges].join(';')} }`;
   });
-  return `digraph { ${STYLE} pack=16; packmode="array_t2"; label="Source: src/protocol/detector/transitions.ts"; ${clusters.join(' ')} }`;
+  return `digraph { ${STYLE} rankdir=LR; nodesep=0.25; label="Source: src/protocol/detector/transitions.ts"; ${clusters.reverse().join(' ')} }`;
 }
 
 async function houseRules() {
