@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -128,7 +128,7 @@ sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their 
 	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
 
 smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer
-	@for kind in '' --maps --zones --cuts --chaos --shards; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
+	@for kind in '' --maps --zones --cuts --changes --detector --overload --chaos --shards --actors; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
 	@if git cat-file -e d7fbcc63 2>/dev/null; then $(NODE_TS) scripts/sim/mixed.ts d7fbcc63 --seeds 1 --only maps,shards; \
 	else echo 'SKIPPED the mixed trials: d7fbcc63 is not in the history here'; fi
 	@node scripts/plant-bugs.mjs --seeds 20 --only weak-refutation,believed-accusations
@@ -215,6 +215,9 @@ prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the p
 platforms: build ## The packed package on Windows under Wine and on arm64 under qemu-user (Debian on x64; 10 minutes)
 	@node scripts/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
 	@CI=true node scripts/interop.mjs platforms
+
+release-check: build ## What a release must pass beside .ci/run: the full sweeps, the long suites, other platforms (an hour)
+	@scripts/release-check.sh
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres
