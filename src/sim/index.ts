@@ -1,4 +1,5 @@
 /** hearsay/sim: thousands of real engines in virtual time, from one seed. */
+
 export { coordinates } from '../layers/coordinates/coordinates.ts';
 export { BoundsChecker } from './checkers/bounds.ts';
 export { CalmChecker } from './checkers/calm.ts';
@@ -28,6 +29,7 @@ export type { SimLeaf } from './node/sim-leaf.ts';
 export type { SimNode } from './node/sim-node.ts';
 export type { NodeOptions, SimulationOptions } from './options.ts';
 export { type Checker, Simulation } from './simulation.ts';
+export type { CpuBudget } from './time/shared-cpu.ts';
 export { runChaosTrial } from './trial/chaos-trial.ts';
 export { type Cut, runCutTrial } from './trial/cut-trial.ts';
 export { type MapTrialOptions, runMapTrial } from './trial/map-trial.ts';
