@@ -34,7 +34,8 @@ afterAll(async () => {
 });
 
 function start(file: string, args: string[], bind: string) {
-  const env = { ...process.env, DATABASE_URL: database.url, BIND: bind };
+  // Loading extra certificates would slow each start.
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: '', DATABASE_URL: database.url, BIND: bind };
   const child = fork(file, args, { cwd: folder, env, execArgv: [], silent: true });
   children.push(child);
   const program = { child, output: '', exit: once(child, 'close').then(([code]) => code) };
