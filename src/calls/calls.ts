@@ -9,7 +9,7 @@ import { type Handler, type Outcome, Request, SERVICE, type Service } from './re
 
 /** A link without requests is closed after this time, ms. */
 export const LINK_IDLE_MS = 60_000;
-/** Memory of this member's unfinished requests, and what each needs beside its body, bytes. */
+/** Memory limit for this member's unfinished requests, and the overhead counted per request, bytes. */
 export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
 const REQUEST_COST_BYTES = 1024;
 /** Memory that all accepted links may hold. Above it the link that holds most is closed. */

@@ -1,7 +1,7 @@
 import { FRAME_HEAD_BYTES, type Frame, FrameReader, FrameWriter } from './frames.ts';
 import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from './link-port.ts';
 
-/** Credit travels with data. Without data it gets its own record when this much is due. */
+/** Flow-control credit is piggybacked on data. Without data, it is sent alone once this much has accumulated. */
 const CREDIT_BYTES = WINDOW_BYTES / 4;
 
 /** What both ends of a link do on the application's thread: framing and flow control. */

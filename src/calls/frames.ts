@@ -104,7 +104,7 @@ function headerOf({ kind, service, id }: Frame, length: number): Uint8Array {
   return header;
 }
 
-/** Adds what lies in [from, to) of a frame, of the bytes that begin at `start` in it. */
+/** Adds the part of these bytes that lies in the frame's range [from, to). The bytes begin at offset `start`. */
 function addPart(pieces: Uint8Array[], bytes: Uint8Array, start: number, from: number, to: number): void {
   const [first, end] = [Math.max(0, from - start), Math.min(bytes.length, to - start)];
   if (end > first) pieces.push(end - first === bytes.length ? bytes : bytes.subarray(first, end));
@@ -143,7 +143,7 @@ export class FrameReader {
     if (!this.#partial) return 0;
     const { kind, service, id, length, pieces } = this.#partial;
     const piece = data.subarray(0, length - this.heldBytes);
-    // Short pieces are joined, so that a sender of single bytes cannot make us keep an object for each.
+    // Short pieces are joined, so that a peer that sends single bytes cannot make us keep one object per byte.
     const last = pieces.at(-1);
     if (last && last.length + piece.length < SHORT_PIECE_BYTES) pieces[pieces.length - 1] = concatBytes([last, piece]);
     else pieces.push(piece);

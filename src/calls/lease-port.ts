@@ -20,7 +20,7 @@ export interface LeaseRequest {
   readonly added: ReadonlyMap<string, SharedArrayBuffer>;
 }
 
-/** When the latest probe that a member has confirmed was sent. The engine writes it, and the program reads it. */
+/** The send time of the latest probe that a member has confirmed. The engine writes it, and the program reads it. */
 export class Confirmation {
   readonly memory: SharedArrayBuffer;
   /** Whole ms plus one, so that new memory means never. */

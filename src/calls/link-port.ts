@@ -8,7 +8,7 @@ import type { Address } from '../util/address.ts';
 
 /** Maximum number of payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
 export const RECORD_DATA_BYTES = 256 * 1024;
-/** Maximum number of bytes that a side may send before the application's thread of the other side has taken them. */
+/** The flow-control window: bytes that may be sent and not yet consumed by the receiver's application thread. */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Maximum number of links that a member opens, and of those that it accepts. */
 export const LINKS_MAX = 1024;

@@ -124,7 +124,7 @@ export class LeafEngine {
   #broadcasts = 0;
   /** Ids of broadcasts that we may lack, and when we ask for them. */
   #doubts: { readonly link: CoreLink; readonly ids: Uint8Array; readonly dueMs: number }[] = [];
-  /** False until a core member has sent us a list of others. Before that we attach to one, which may be any. */
+  /** False until a core member has sent us a list of core members. Until then we attach to any one member. */
   #hasPlaces = false;
   readonly #neighbours: Neighbours;
   /** When to look for other leaves. */
@@ -184,7 +184,7 @@ export class LeafEngine {
     return this.#hasPlaces ? this.#links.flatMap(({ isGuide, session }) => (isGuide ? [] : [session])) : [];
   }
 
-  /** Addresses of core members from the program, for the case that all others are gone. */
+  /** Addresses from the program, used when all known core members are gone. */
   set seeds(seeds: readonly Address[]) {
     if (seeds.length > 0) this.#search.seeds = seeds;
   }
@@ -260,7 +260,7 @@ export class LeafEngine {
     return this.#begin(nowMs, type, fields, { endMs: nowMs + timeoutMs, done, link, isBound: link !== undefined });
   }
 
-  /** request() for what must not run twice. It ends without an answer when its core member is lost. */
+  /** Like request(), for a call that must not run twice. It ends without an answer when its core member is lost. */
   requestOnce(
     nowMs: number,
     type: number,
@@ -380,7 +380,9 @@ export class LeafEngine {
     return true;
   }
 
-  /** Leaves a seed that has only shown the way, once it has answered what cannot be repeated elsewhere. */
+  /**
+   * Detaches from a seed that only served to find core members, once it has answered all calls that cannot be retried.
+   */
   #releaseGuides(nowMs: number): void {
     if (this.#wanted > 0) return;
     for (const guide of this.#links) {

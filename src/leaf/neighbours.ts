@@ -16,7 +16,7 @@ export const PEER = { partial: 64, cores: 65 } as const;
 
 /** Longest broadcast among leaves. It travels in one packet. */
 export const PAYLOAD_BYTES_MAX = 1200;
-/** Lists of core members that we send to other leaves, and those that we believe, in a second. */
+/** Maximum number of lists of core members per second that we send to other leaves, and that we accept from them. */
 export const NOTICES_PER_SECOND = 20;
 const ADVICE_PER_SECOND = 1;
 

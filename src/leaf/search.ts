@@ -9,12 +9,12 @@ const ROUND_MS = 300;
 const ROUND_MAX = 8;
 /** A core member without an answer counts as silent after this time, ms. Others are asked in the meantime. */
 const TRIAL_MS = 5000;
-/** Packets may be lost, so it is asked so many times, with this pause or a longer one, ms. */
+/** How often a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */
 const ATTEMPTS = 3;
 const REPEAT_MS = 600;
-/** For so long a silent one is asked only by a leaf that has no core member at all, ms. */
+/** A core member that did not answer is skipped for this long, ms, unless the leaf has no core member at all. */
 const SILENT_MS = 60_000;
-/** After everybody was asked in vain: the first pause, which doubles each time, and the longest one, ms. */
+/** The first and the longest backoff after no core member has answered, ms. It doubles each time. */
 const PAUSE_MS = 500;
 const PAUSE_MS_MAX = 8000;
 
@@ -73,7 +73,7 @@ export class Search {
     return this.#places.slice(0, count).some((place) => sameEndpoint(place, address));
   }
 
-  /** Core members are wanted from now on. `lost`: the one that does not answer any more. */
+  /** Starts the search for core members. `lost` is the one that has stopped answering. */
   begin(nowMs: number, lost?: Address): void {
     if (lost) this.#silent.set(formatAddress(lost), nowMs + SILENT_MS);
     for (const trial of this.#trials.values()) trial.attempts = 0;

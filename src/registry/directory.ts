@@ -64,7 +64,7 @@ export class Directory {
   readonly #changed: (name: string) => void;
   readonly #zoneOf: ZoneReader;
   readonly #lostZones = new Set<string | undefined>();
-  /** Names of services by their lower case. Made when it is needed, until the names change. */
+  /** Service names, indexed by their lower-case form. Built lazily, and discarded when the names change. */
   #spellings: Map<string, string[]> | undefined;
   /** Number of records that were unreadable, or beyond the limit for one member. */
   refused = 0;

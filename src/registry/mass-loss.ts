@@ -57,7 +57,7 @@ export class MassLossGuard {
   #lookAt = 0;
   /** Ends the protection's timer; undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
-  /** True while a majority has not answered the running check; `#isCutOff` is that for the last complete one. */
+  /** True while a majority has not answered the running check. `#isCutOff` says the same of the last complete check. */
   #isInDoubt = false;
   #isCutOff = false;
   #isStopped = false;
@@ -139,7 +139,7 @@ export class MassLossGuard {
   #onChecked(silent: readonly string[], answering: readonly string[], isFinal: boolean): void {
     if (this.#isStopped) return;
     this.#forgetOld(this.#port.clock.now());
-    // The sample stands for all live members. Those that have died or left meanwhile are no part of it.
+    // The sample represents the live members, so it excludes those that have died or left meanwhile.
     const missing = silent.filter((name) => this.#live.has(name));
     const silentCount = (this.#live.size * missing.length) / Math.max(1, missing.length + answering.length);
     const isCutOff =

@@ -128,7 +128,7 @@ export class Upstream<M = Meta> {
     this.#distances = distances;
     this.#instances = instances;
     this.#signals = signals;
-    // So callers start with different instances, but a simulation always runs the same way.
+    // With this seed, callers start with different instances, and a simulation stays deterministic.
     this.#prng = new Prng(hashOf(`${host.node}/${name}`));
     this.#turns = new WeightedTurns(this.#prng);
     this.#retries = new WeightedTurns(this.#prng);
@@ -150,7 +150,7 @@ export class Upstream<M = Meta> {
 
   /** @internal Chooses an instance for a retry. undefined when all have been tried. */
   pickOther(tried: ReadonlySet<string>): Call<M> | undefined {
-    // Only half of the instances can be ejected, so ejection alone does not keep a retry from a tried one.
+    // At most half of the instances can be ejected, so a retry must also skip those that it has already tried.
     for (const all of [this.#candidates(), this.#reachable()]) {
       const others = all.filter(({ id }) => !tried.has(id));
       if (others.length > 0) return this.#begin(this.#balance(others, this.#retries));

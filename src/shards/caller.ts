@@ -8,7 +8,7 @@ import { shardOfKey } from './hosts.ts';
 import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
 import { decodeThrown, remoteError } from './remote-error.ts';
 
-/** Memory of the unfinished calls of one name, and what each needs beside its data, bytes. */
+/** Memory limit for the unfinished calls of one name, and the overhead counted per call, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
 const CALL_COST_BYTES = 1024;
 /** A call follows this many hints at once. Then it pauses before each try, for twice as long each time. */

@@ -71,7 +71,7 @@ export class Claims {
     return new Takeover(hosts, this.#port.takeoverMs, clock.now(), this.#port.presence.generation === 0);
   }
 
-  /** True when no host that has shards can be unknown to this one. Otherwise it goes on looking for them. */
+  /** True when this host is sure to know every host that has shards. Otherwise it continues to look for them. */
   checkInformed(): boolean {
     const context = this.#context;
     const [member] = this.#isReady ? [] : this.#port.discovery.unheard(context.hosts.view);

@@ -74,7 +74,7 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // Each request lets the engine correct its estimate of our clock, which a delayed one has spoiled.
+    // A delayed request distorts the engine's estimate of our clock, and each new request lets it correct that.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

@@ -424,7 +424,7 @@ export class Copies {
     return new Promise((resolve, reject) => {
       const giveUp = (): void => reject(new Error(`it has not ended within ${limitMs} ms`));
       const context = this.#context;
-      // The time is counted in steps, so that a pause of this process costs no callback its result.
+      // The timeout is counted in steps, so that a pause of this process does not make a callback time out.
       const wait = (leftMs: number): (() => void) =>
         context.after(
           WAIT_STEP_MS,

@@ -13,7 +13,7 @@ export class Drain {
   end!: () => void;
   readonly #context: Context;
   readonly #onOverdue: () => void;
-  /** Checks since the last progress. They are not ms, so that a pause of this process does not count. */
+  /** The number of checks since the last progress. It is not a time, so that a pause of this process does not count. */
   #idleChecks = 0;
   #cancelCheck: (() => void) | undefined;
 
@@ -27,7 +27,7 @@ export class Drain {
     });
   }
 
-  /** Adds a limit; the earliest counts. 0 is none, and undefined lasts while there is progress. */
+  /** Adds a timeout; the earliest applies. 0 means no limit, and undefined means until progress stops. */
   limit(timeoutMs: number | undefined): void {
     if (timeoutMs) void this.result.then(this.#context.after(timeoutMs, () => this.#giveUp()));
     else if (timeoutMs === undefined && !this.#cancelCheck) {

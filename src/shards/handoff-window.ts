@@ -1,10 +1,10 @@
-/** Shards that one host hands over at a time: at least, at first and at most. Only these are paused. */
+/** The minimum, initial and maximum number of concurrent handoffs of one host. Other shards keep serving. */
 const HANDOFFS_MIN = 4;
 const HANDOFFS_FIRST = 8;
 export const HANDOFFS_MAX = 64;
 /** The window does not grow beyond this much state, bytes. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
-/** A handoff is slowed by the others when it takes this long, ms, and this much longer than the fastest. */
+/** A handoff counts as congested when it takes this long, ms, and also this much longer than the fastest one. */
 const CONGESTED_MS = 2500;
 const CONGESTED_FACTOR = 1.5;
 

@@ -9,7 +9,7 @@ import { CONDITION, Receiver } from './receiver.ts';
 /** Pause before an offer is repeated, and how long a receiver may refuse it, ms. */
 const OFFER_PAUSE_MS = 100;
 const REFUSALS_MS = 3000;
-/** A shard that was not taken stays for a time that doubles up to this, ms. Each try calls `lose`. */
+/** Maximum backoff before a refused shard is offered again, ms. It doubles, because each attempt calls `lose`. */
 const STAY_MAX_MS = 60_000;
 /** A handoff that has waited this long for running calls frees its slot for another, ms. */
 const SLOW_CALLS_MS = 250;

@@ -16,7 +16,7 @@ const BLOCKED_MS = 600;
 export class Lease implements Holder {
   /** Number of other hosts that must confirm. */
   readonly needed: number;
-  /** Called once for each time that it has run out, before it is valid again, with its last renewal. */
+  /** Called once per lapse of the lease, before it is valid again. It gets the time of the last renewal. */
   onLapse: ((renewedMs: number) => void) | undefined;
   readonly #context: Context;
   readonly #contacts: Contacts;

@@ -133,7 +133,7 @@ export class Presence {
       const replies = others.map(async ({ name }) => {
         const reply = await context.statusOf(name, 'brief');
         const generation = reply?.generation ?? 0;
-        // A host that has listed this one all the time has taken part in no claim without it.
+        // A host that has listed this one without interruption cannot have taken part in a claim that excluded it.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
         if (isUnchanged && reply.isServing) this.observe(generation);
         else this.learn(generation);

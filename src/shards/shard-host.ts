@@ -26,7 +26,7 @@ import type { Drained, ShardLoss } from './types.ts';
 
 /** Calls of `gain` at a time, for shards that no other host offers. */
 const OPENINGS_MAX = 32;
-/** A quorum without a spare host is reported after this time, because each start passes through that, ms. */
+/** Delay before a quorum without a spare host is reported, ms. Every cold start is briefly in that state. */
 const NO_SPARE_MS = 30_000;
 
 export interface HostSettings {
@@ -84,7 +84,8 @@ export class ShardHost {
         this.#changed.add(id);
         this.#wake();
       },
-      // Without a quorum a short block lets the lease lapse, and only a job that may have a successor is worth ending.
+      // Without a quorum, even a short block lets the lease lapse. A job is ended only if it may already have a
+      // successor.
       mayBeReplaced: () =>
         !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
@@ -144,7 +145,7 @@ export class ShardHost {
     return this.hasQuorum && this.#presence.isConfirmed;
   }
 
-  /** A host whose clock is behind must not pass for older than the hosts that it knows. */
+  /** A host whose clock is behind must not appear older than the hosts that it knows. */
   get #endOfQueue(): number {
     const { clock, hosts } = this.#context;
     return Math.max(clock.wallMs(), ...hosts.view.all.map((host) => queuedAt(host) + 1));
@@ -207,7 +208,7 @@ export class ShardHost {
       this.#excludeUnless(hasState ? STORAGE.memory : STORAGE.store);
   }
 
-  /** It is for good: otherwise this host would be the oldest after a rolling restart of the others. */
+  /** The exclusion is permanent. Otherwise this host would become the oldest after a rolling restart of the others. */
   #excludeUnless(agreed: number | undefined): void {
     const { record, hosts } = this.#context;
     if (record.excluded || record.count !== hosts.view.count || isSameStorage(record.storage, agreed)) return;

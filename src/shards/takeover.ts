@@ -20,7 +20,10 @@ export class Takeover {
     this.untilMs = Math.max(...this.#awaited.map(({ atMs }) => atMs + takeoverMs));
   }
 
-  /** Shards may have been moving, so every ownerless one waits, unless its host is known to have ended. */
+  /**
+   * A silent host may have held any shard during a move, so every ownerless shard waits, unless its host is known to
+   * have ended.
+   */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));
     return this.#views.some((view) => {

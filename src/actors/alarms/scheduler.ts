@@ -5,12 +5,15 @@ import { ALARM } from '../wire.ts';
 import { AlarmMonitor } from './monitor.ts';
 import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
 
-/** Pause between two polls of all shards, ms. They find what comes within the horizon, and what a fault has left. */
+/**
+ * Interval between polls of all shards, ms. A poll finds the alarms that are due soon, and any that a fault has
+ * delayed.
+ */
 export const ALARM_POLL_MS = 2000;
 /** Maximum number of alarms of one poll. Each shard gets an equal share, so that none can starve another. */
 export const POLL_ALARMS_MAX = 16_384;
 export const SHARD_ALARMS_MIN = 16;
-/** Alarms that start in one turn of the event loop, so that a burst leaves room for calls and for the lease. */
+/** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
 const STARTS_PER_TURN = 256;
 
 /** For each of these shards, the `limit` earliest alarms that are due by `until`. */

@@ -29,7 +29,7 @@ export class ShardAlarms {
   readonly #running = new Map<string, number>();
   /** The alarms of the latest poll that have not run or changed since, the earliest first. */
   #polled = new Map<string, number>();
-  /** While the shard has more alarms than a poll returns: it is polled again when only so many of these are left. */
+  /** If the last poll did not return all alarms, the shard is polled again when this many polled alarms remain. */
   #refillAt = -1;
   #isClosed = false;
 
@@ -45,7 +45,7 @@ export class ShardAlarms {
     return oldest;
   }
 
-  /** Takes the result of a poll, the earliest first. It may be older than what plan() has heard. */
+  /** Takes the result of a poll, the earliest alarm first. It may predate changes that were passed to plan(). */
   onPoll(alarms: readonly NextAlarm[], limit: number): void {
     this.#refillAt = alarms.length >= limit ? limit / 2 : -1;
     this.#polled = new Map(alarms.map(({ key, dueAt }) => [key, dueAt]));

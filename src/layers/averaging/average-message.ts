@@ -26,7 +26,7 @@ export interface Average {
 export const AVERAGE_KIND = { push: 0, answer: 1, refusal: 2 } as const;
 /** After 60 cycles all members agree to the last digit, however many there are. */
 export const CYCLES_MAX = 60;
-/** Programs may ask for up to this many. Those beyond CYCLES_MAX would change nothing, and are not run. */
+/** Maximum number of cycles that a program may request. Cycles beyond CYCLES_MAX add no accuracy, and are skipped. */
 export const CYCLES_ASKED_MAX = 255;
 export const AVERAGE_ID_BYTES = 8;
 export const AVERAGE_BYTES = 1 + AVERAGE_ID_BYTES + 1 + 8;

@@ -14,7 +14,7 @@ const COPIED = new Uint8Array(0);
 interface Unfinished {
   /** A part that was copied into `whole` is empty here. */
   readonly parts: (Uint8Array | undefined)[];
-  /** Made at the end, or when so much has arrived that it could not be copied at once later. */
+  /** Allocated when the last part arrives, or earlier if copying all parts at once would take too long. */
   whole?: Uint8Array;
   readonly size: number;
   missing: number;

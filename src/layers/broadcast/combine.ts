@@ -39,7 +39,7 @@ export const COMBINED_BYTES_MAX = 60_000;
 const NUMBERS = 3;
 const HEAD_BYTES = 9;
 
-/** What the answer of one member is when combined. undefined when a number is wanted and it is none. */
+/** Converts one member's answer to an aggregate. undefined when a number is required and the answer is not one. */
 export function combinedOf({ kind }: Combination, name: string, data: Uint8Array): Uint8Array | undefined {
   if (kind === COMBINE.first && data.length === 0) return new Uint8Array(0);
   if (kind === COMBINE.count || kind === COMBINE.first) return encodeAnswers([{ members: 1, names: [name], data }]);

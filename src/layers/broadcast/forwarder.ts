@@ -22,7 +22,7 @@ import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
  * A member that nobody else answers for gets the message again after so many waits for an ack.
  */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
-/** After so many attempts it counts as silent, if it is dead or its grace period is over. */
+/** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
 /**
  * A member acknowledges first and reports later. If no report arrives within this many waits for an ack, we
@@ -33,7 +33,7 @@ const REPORT_WAIT_FACTOR = 1;
 const REQUESTS_MAX = 2;
 /** How much of the wait of the sender counts as ours. */
 const BELIEF = 0.75;
-/** Of so many members not all are dead. When none has answered, we wait for so many times longer. */
+/** This many members are unlikely to be all dead. If none of them has answered, we wait SLOW_WAITS times longer. */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
 /** Messages that are sent in one turn. The rest follows in the next one. */
@@ -79,7 +79,9 @@ export interface ForwarderParts {
  */
 export class Forwarder {
   readonly id: string;
-  /** When the message was sent first. All members forget it at about the same time, or it would never end. */
+  /**
+   * When the message was first sent. All members forget it at about the same time, so that it cannot circulate forever.
+   */
   readonly startMs: number;
   readonly #parts: ForwarderParts;
   readonly #position: number;
@@ -171,7 +173,7 @@ export class Forwarder {
     const { avoided, level, waitMs, wantsReport } = message;
     this.#endMs = Math.max(this.#endMs, nowMs + message.timeMs);
     if (level >= this.#level) return;
-    // The content stays that of the first message, also when a second one with its id says something else.
+    // The first message with an id determines the content, even if a later one with that id differs.
     if (message !== this.#message)
       this.#message = { ...this.#message, avoided, waitMs, wantsReport: wantsReport || this.#message.wantsReport };
     const end = this.#level;
@@ -426,7 +428,7 @@ export class Forwarder {
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
-  /** Lines between zones are slow, and must not be crossed again because we are impatient. */
+  /** WAN links are slow, so a short timeout must not cause a retransmission across them. */
   #isFar(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.zoneOf(member) !== zones.own;

@@ -296,7 +296,7 @@ export class Broadcast implements Layer {
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
-    // Without messages there is nothing to wait for. Most acks ask this, so look at nothing else.
+    // This runs for most acks, so it only checks whether any message is pending.
     return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#forwarders);
   }
 
@@ -382,7 +382,7 @@ export class Broadcast implements Layer {
     if (ms < (this.dueMs ?? Number.POSITIVE_INFINITY)) this.dueMs = ms;
   }
 
-  /** Somebody has asked for this many bytes. A short request must not be a cheap way to load the network. */
+  /** Rate-limits the bytes that are resent on request, so that short requests cannot be used for amplification. */
   #maySendLong(bytes: number): boolean {
     if (this.#nowMs - this.#askedFromMs >= SECOND_MS) {
       this.#askedFromMs = this.#nowMs;

@@ -110,7 +110,7 @@ interface Report extends Tally {
   readonly attempt: number;
 }
 
-/** The data comes last. So with an empty `data` this is what precedes the message's own. */
+/** The data comes last, so encoding with an empty `data` yields just the header. */
 export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message.data): Uint8Array {
   const { id, level, attempt, waitMs, timeMs, avoided, place } = message;
   const origin = bytesOf(message.origin);

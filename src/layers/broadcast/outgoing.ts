@@ -12,7 +12,7 @@ import type { Tally } from './tally.ts';
 import { STREAM_MIN_MS } from './timeouts.ts';
 import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 
-/** Messages that start in one turn, so that the engine's timers and sockets get their time. */
+/** Maximum number of messages started per turn, so that the engine's timers and sockets are not starved. */
 const STARTS_PER_TURN = 16;
 const QUEUES = ['packet', 'stream', 'ordered'] as const;
 

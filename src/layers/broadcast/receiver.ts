@@ -30,7 +30,9 @@ export interface ProgramQueue {
 
 /** The program hears of the progress of a message this often at most, ms. */
 const PROGRESS_MS = 100;
-/** Ids of requests to all that are remembered, in case the tree has forgotten one that is repeated. */
+/**
+ * Number of scatter-gather request ids kept for deduplication, since a duplicate may arrive after the tree forgot it.
+ */
 export const REQUEST_IDS_MAX = 65_536;
 
 /** Passes messages and requests to the program, and answers the requests that the engine can answer. */

@@ -21,7 +21,7 @@ export class Timeouts {
   #far: RoundTrips | undefined;
   #measured = 0;
   #slowestStreamMs = 0;
-  /** Of each member: when its last answer came, and when the latest message that it has answered was sent. */
+  /** Per member: the arrival time of its last answer, and the send time of the latest message that it has answered. */
   readonly #progress = new WeakMap<MemberRef, { readonly atMs: number; readonly sentMs: number }>();
 
   constructor(view: LayerView) {

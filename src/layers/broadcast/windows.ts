@@ -5,7 +5,7 @@ import { PART_BYTES } from './part.ts';
  * works them off within one heartbeat interval.
  */
 const PACKETS_MIN = 512;
-/** More for each ms of network latency: these packets are on the wire and wait in no queue. */
+/** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
 const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */

@@ -78,7 +78,7 @@ export class AttachedLeaves {
   /** Leaves that have not got all broadcasts. */
   readonly #behind = new Set<AttachedLeaf>();
   #secret: Uint8Array | undefined;
-  /** A random number of this process. A leaf may find us at two addresses, and recognizes us. */
+  /** A random id of this process, by which a leaf recognizes it at a second address. */
   #bootId: number | undefined;
   #sweepMs = Number.POSITIVE_INFINITY;
   /** The last check of leases was put off. */
@@ -195,7 +195,7 @@ export class AttachedLeaves {
     const isProven =
       message.number !== 0 && [period, period - 1].some((at) => message.number === this.#cookie(address, at));
     if (!isProven) {
-      // Drawn only now, so that leaves change nothing in the histories of simulations without them.
+      // Drawn lazily, so that a simulation without leaves consumes no random number here.
       this.#bootId ??= Math.floor(this.#port.random() * 2 ** 32);
       this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.proof, this.#cookie(address, period), [this.#bootId]), BARE);
       return;

@@ -7,7 +7,7 @@ import { CORE, textField } from './message.ts';
 
 /** Leaves that this member knows for others. */
 export const RECORDS_MAX = 262_144;
-/** A core member repeats where its leaves are, first soon, because a packet may be lost, then rarely, ms. */
+/** Intervals at which a core member announces its leaves again, ms: soon in case of packet loss, and then rarely. */
 const REPEAT_SOON_MS = 2000;
 const REPEAT_MS = 30_000;
 /** What was not repeated for so long is forgotten. */
@@ -34,7 +34,7 @@ export class Directory {
   readonly #port: LayerPort;
   /** The leaves of this member. */
   readonly #own = new Map<string, Own>();
-  /** Leaves for which this member was chosen: their core members, and until when that counts. */
+  /** The leaves whose directory this member is, each with its core members and the expiry of that entry. */
   readonly #records = new Map<string, Map<string, number>>();
   #members: Rendezvous<MemberRef> | undefined;
   #membersMs = 0;

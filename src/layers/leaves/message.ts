@@ -174,7 +174,9 @@ export const SUBJECT = {
 
 /** What became of a message. When several routes fail, the highest value counts. */
 export const DELIVERY = {
-  /** A release without ids has not found the receiver, which is how it reads the empty name. */
+  /**
+   * The reply of a member that does not support ids: it takes the empty name for the receiver, and does not find it.
+   */
   withoutIds: 0,
   arrived: 1,
   absent: 2,

@@ -5,7 +5,7 @@ import { encodeFrame, FRAME, textField, words } from './message.ts';
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */
 export const UPDATES_MAX = 4096;
 export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
-/** So many are kept while a leaf has not been sent them: batches arrive much faster than a leaf takes messages. */
+/** The limit while a leaf is behind. It is higher because batches arrive much faster than a leaf takes messages. */
 export const UPDATES_UNSENT_MAX = 131_072;
 /** Within this time, a leaf that has lost both core members has found others, ms. */
 export const UPDATE_MS = 30_000;

@@ -6,7 +6,7 @@ import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 
 /** Maximum number of unanswered requests of programs. */
 export const REQUESTS_UNANSWERED_MAX = 1024;
-/** Further ones about keys, services and operations, which a stuck program must not block. */
+/** Extra slots for requests about keys, services and operations, so that a stuck program cannot block those. */
 export const REQUESTS_RESERVED = 256;
 /** Replies that are kept in case they were lost, and their bytes. */
 export const REPLIES_MAX = 16_384;

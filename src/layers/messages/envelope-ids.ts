@@ -26,7 +26,7 @@ export class EnvelopeIds {
       this.#current = new Set();
     }
     if (this.#current.has(id)) return false;
-    // Also an id of the older half, so that a request is remembered for as long as it is repeated.
+    // An id in the older generation is added again, so that a request is remembered for as long as it is retransmitted.
     this.#current.add(id);
     return !this.#previous.has(id);
   }

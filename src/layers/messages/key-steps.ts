@@ -53,7 +53,7 @@ export class KeySteps {
   readonly #access: KeyAccess;
   #key: Uint8Array | undefined;
   #untilMs = 0;
-  /** When members have failed that have neither returned nor been given up. The oldest first. */
+  /** The failure times of members that have neither returned nor been given up, the oldest first. */
   readonly #failedMs = new BoundedMap<string, number>(FAILED_MAX);
   /** The program saves the keys, so it answers a change when it has done so. */
   isSavedByProgram = false;

@@ -10,7 +10,7 @@ import { ASKS_MAX, Asker, type AskRequest, type AskResult, PACKET_DATA_MAX, REQU
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
-/** How long the notice that we had declared a member dead is sent again until it is confirmed, ms. */
+/** How long we retransmit an unconfirmed notice that tells a member that it was declared dead, ms. */
 const NOTICE_MS = 10_000;
 
 interface SendOptions {

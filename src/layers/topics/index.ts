@@ -7,7 +7,7 @@ import type { ProgramQueue } from '../broadcast/receiver.ts';
 import type { AnyCommand, Command } from '../command.ts';
 import { encodeTopicEvent, isFrame } from './frame.ts';
 
-/** Ids of delivered broadcasts that are remembered, in case the tree has forgotten one that is repeated. */
+/** Number of broadcast ids kept for deduplication, since a duplicate may arrive after the tree forgot it. */
 export const TOPIC_IDS_MAX = 16_384;
 /** Ten entries of a digest. The rest of an ack is left to the layers of programs. */
 const DIGEST_BYTES = 100;

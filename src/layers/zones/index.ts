@@ -77,7 +77,7 @@ class ZoneWatch implements Layer {
   }
 
   tick(nowMs: number): void {
-    // What others sent meanwhile is lost or still waits in our socket. So their silence means nothing.
+    // After a late timer, packets of other members are lost or still in our socket, so their silence is not evidence.
     if (nowMs - this.dueMs > LATE_MS) for (const link of this.#links.values()) link.onConfirmed(nowMs);
     this.dueMs = nowMs + HEARTBEAT_MS;
     this.#round++;
@@ -85,7 +85,8 @@ class ZoneWatch implements Layer {
     const { own } = this.#zones;
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#links) {
-      // The program still has to hear when a lost zone comes back. But anybody can invent zones.
+      // A lost zone is kept so that the program learns of its return, but only within a limit, because zones can be
+      // spoofed.
       const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;
       if (zone === own || others.includes(zone) || !isOver) continue;
       this.#links.delete(zone);

@@ -30,7 +30,7 @@ export class ZoneLink {
   linkEpoch = 0;
   /** Since when it cannot be reached. */
   lostMs = 0;
-  /** Since when our lists of members have differed, and the member that has the other list. */
+  /** The time since which the member lists have differed, and the member that has the other list. */
   #differsMs: number | undefined;
   #partner: MemberRef | undefined;
   /** When our lists were the same for the last time. */

@@ -18,7 +18,7 @@ export type ViewMessage =
    * first of them most likely.
    */
   | { readonly kind: 'part'; readonly isLeaving: boolean; readonly others: readonly Observation[] }
-  /** Some members that the first of them knows, itself included. They walk to a random member. */
+  /** A sample of the members that the origin knows, beginning with the origin. It takes a random walk. */
   | { readonly kind: 'shuffle'; readonly steps: number; readonly others: readonly Observation[] }
   /** As many members that the end of the walk knows. */
   | { readonly kind: 'exchange'; readonly others: readonly Observation[] }
@@ -161,7 +161,7 @@ export class HyParView {
     return dueMs;
   }
 
-  /** Starts. The names of contacts may be unknown (''); none at all are right for the first member. */
+  /** Joins through these contacts, whose names may be unknown (''). The first member passes none. */
   join(nowMs: number, contacts: readonly MemberRef[]): void {
     this.#contacts = contacts;
     this.#planShuffle(nowMs);

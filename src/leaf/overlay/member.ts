@@ -60,7 +60,7 @@ export class PartialMember {
     return Math.min(this.view.dueMs, this.tree.dueMs);
   }
 
-  /** Starts. No contacts are right for the first member. Their names may be unknown (''). */
+  /** Joins through these contacts, whose names may be unknown (''). The first member passes none. */
   join(nowMs: number, contacts: readonly MemberRef[]): void {
     this.view.join(nowMs, contacts);
   }

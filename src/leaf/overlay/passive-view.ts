@@ -18,7 +18,7 @@ interface Entry {
   readonly heardMs: number;
 }
 
-/** Members that are no neighbours now, but can replace one. Their number is limited. */
+/** A bounded set of members that are not neighbours, but can replace one. */
 export class PassiveView {
   readonly #max: number;
   readonly #random: () => number;

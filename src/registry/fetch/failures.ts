@@ -5,7 +5,9 @@
  */
 export type Failure = 'unsent' | 'closed' | 'broken' | 'caller';
 
-/** Errors are read by their fields. Under Jest, those of fetch() are no instances of the global classes. */
+/**
+ * Errors are identified by their fields, because under Jest those of fetch() are not instances of the global classes.
+ */
 type ErrorFields = Partial<NodeJS.ErrnoException> & { readonly errors?: readonly ErrorFields[] };
 
 /** Codes of undici for mistakes in a request. */

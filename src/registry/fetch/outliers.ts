@@ -3,7 +3,9 @@ import type { Call } from '../upstream.ts';
 
 /** Consecutive timeouts and 5xx responses that eject an instance. Sporadic errors should not. */
 const STREAK_MAX = 5;
-/** Instances whose streak is remembered. One that disappears never ends its streak. */
+/**
+ * Maximum number of remembered streaks. A bound is needed because an instance that disappears never ends its streak.
+ */
 const STREAKS_MAX = 4096;
 
 /** Outlier detection for instances that accept connections, but time out or answer with 5xx. */

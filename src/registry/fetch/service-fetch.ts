@@ -135,7 +135,7 @@ export class ServiceFetch {
       this.#outliers.failed(call);
       return;
     }
-    // Counted now, because the body may never be read. A timeout while it is read takes the success back.
+    // The success is counted now, because the body may never be read. A timeout while reading it revokes the success.
     const streak = this.#outliers.succeeded(call);
     afterBody(response, (wasReading) => {
       if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
@@ -164,7 +164,7 @@ export class ServiceFetch {
       return response;
     } catch (error) {
       release();
-      // An address that has vanished refuses nothing, so its member is declared dead before the connect times out.
+      // A dead machine does not refuse connections, so its member is declared dead before the connect times out.
       if (controller.signal.aborted && !request.source.signal.aborted && isWaiting()) markUnsent(error);
       throw error;
     }

@@ -25,7 +25,7 @@ const FLAG = {
   gappy: 8,
 } as const;
 const FLAGS_ALL = 15;
-/** From this share of differences per writer on, a list of all writers costs less than lists of ranges. */
+/** Above this number of differences per writer, listing all writers is cheaper than listing ranges. */
 const MANY_PER_WRITER = 1 / 16;
 
 export interface ChecksumFirstPlan {

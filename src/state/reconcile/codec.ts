@@ -192,7 +192,7 @@ export class EntryWriter {
 
   /** Writes a version with at most `runs` of its runs. */
   version({ writer, max, gc, ahead }: WriterVersion, runs = 0): void {
-    // A writer has one version, after its records, so keeping its name would hardly ever pay.
+    // A writer has one version, which follows its records, so caching its name would rarely save bytes.
     this.#name(writer);
     this.#out.varint(max);
     this.#out.varint(gc);

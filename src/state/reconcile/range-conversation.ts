@@ -431,7 +431,7 @@ function idOf(ids: Uint32Array, at: number, idWords: number): number {
   return idWords === 1 ? low : low + ((ids[at + 1] as number) & 0x1fffff) * 4294967296;
 }
 
-/** Counts the parts that differ. Several differences can be in one part, as balls in an urn. */
+/** Estimates the number of differences from the parts that differ, allowing for several differences in one part. */
 function differencesIn(plan: RangePlan, store: ReconcileStore, salt: number, opening: Uint8Array): number {
   const message = decodeRange(plan.id, opening, plan);
   if (typeof message === 'string' || message.roots === undefined) return 0;

@@ -1,11 +1,11 @@
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 
-/** Clocks that differ by less agree, ms. Two members then differ by less than the default clockDriftMaxMs. */
+/** Clocks within this many ms count as agreeing. Two members then differ by less than the default clockDriftMaxMs. */
 const TOLERANCE_MS = 20_000;
 /** Members that are asked in one vote. */
 const VOTERS = 7;
-/** Members that have not answered are asked again after this time, ms, and this often in all. */
+/** The retry interval for members that have not answered, ms, and the total number of attempts. */
 const RETRY_MS = 200;
 const TRIES = 3;
 /** An answer that took longer says little about the time, ms: its sender was paused. */

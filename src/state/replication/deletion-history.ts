@@ -2,7 +2,7 @@ import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { readPurged, writePurged } from '../store/purged-tombstones.ts';
 
-/** A member that has not answered is asked again after this time, ms, and this often in all. */
+/** The retry interval for a member that has not answered, ms, and the total number of attempts. */
 const RETRY_MS = 250;
 const TRIES = 3;
 /** Members whose history is fetched after the map was opened. */
@@ -29,7 +29,7 @@ export class DeletionHistory {
   #sources = 0;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #mayHaveGaps = false;
-  /** Since when we, or the members that we have it from, know of every deletion. On the clock of `nowMs`. */
+  /** The time from which the history is complete, including what other members sent us. On the clock of `nowMs`. */
   sinceMs: number;
 
   constructor(nowMs: number, store: MapStore, ask: (to: string, body: Uint8Array) => void) {

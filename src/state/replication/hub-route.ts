@@ -1,6 +1,8 @@
 import type { ReplicaPeers } from './replica-peers.ts';
 
-/** With this many writers in two gossip intervals, a member gets more packets from them than a hub would cost. */
+/**
+ * From this many writers in two gossip intervals on, routing through a hub takes fewer packets than sending directly.
+ */
 const BUSY_WRITERS = 12;
 /** A record that the hub has not sent back after this many gossip intervals is sent directly. */
 const OVERDUE_INTERVALS = 2;

@@ -2,7 +2,7 @@ import type { Prng } from '../../util/prng.ts';
 import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparisons.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 
-/** A copy that has existed for this long, ms, itself or through those it was compared with, has found the others. */
+/** A replica of this age has found the other replicas, ms. It inherits the age of those that it was compared with. */
 const ESTABLISHED_MS = 10_000;
 /** Copies that were opened within this time of each other, ms, are equally new. */
 const TOGETHER_MS = 1000;
@@ -99,7 +99,7 @@ export class InitialSync {
     return true;
   }
 
-  /** In a deploy all three may be as new as we are. Returns true while we wait for the member with the oldest copy. */
+  /** In a deploy, all compared replicas may be as new as ours. Returns true while we wait for the oldest replica. */
   #askOldest(nowMs: number): boolean {
     if (this.#port.ageMs(nowMs) >= ESTABLISHED_MS) return false;
     const oldest = this.#peers.oldest();
@@ -109,7 +109,7 @@ export class InitialSync {
     return true;
   }
 
-  /** A transfer that broke off is made good by a comparison with a copy that is as old as its records. */
+  /** The member whose transfer broke off, unless a comparison with an equally old replica has made up for that. */
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {
       if (this.#peers.has(peer)) continue;

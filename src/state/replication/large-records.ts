@@ -6,7 +6,7 @@ import { type RecordName, readNames, writeNames } from './rumors.ts';
 
 /** Approximate bytes of records for one request. */
 const WANTED_BYTES_MAX = 1 << 20;
-/** A requested record is not requested again for this time, ms. And the most such records. */
+/** How long a requested record is not requested again, ms, and the maximum number of such records. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
 

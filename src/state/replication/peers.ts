@@ -6,7 +6,7 @@ export interface Peer {
   readonly name: string;
   readonly isLive: boolean;
   readonly hasLeft?: boolean;
-  /** Maps have nothing to do with it any more: it is forgotten, or lives without maps. */
+  /** The member no longer matters to maps: it was removed from the member list, or it is alive and has no map. */
   readonly isAbsent?: boolean;
   /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
   readonly goneSinceMs: number;

@@ -3,7 +3,7 @@ import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
-/** A member that cannot announce its maps is presumed again to have one that it refused this long ago, ms. */
+/** A member that cannot announce its maps is presumed to have a map again this long after it has refused it, ms. */
 const REFUSAL_MS = 60_000;
 
 /** When a member opened the map. Infinity: it does not have the map. undefined: it has not announced its maps. */

@@ -94,7 +94,7 @@ export class Replica {
   /** When tick() last ran, and when it last renewed the budget for requests. */
   #tickMs: number;
   #renewedMs: number;
-  /** The member that follows us on the ring, when our neighbour does not have the map. */
+  /** The next member on the ring that has the map, if our direct successor does not have it. */
   #next: string | undefined;
   /** When the next exchange is due, and when it would be without a reason. */
   #exchangeAtMs: number;

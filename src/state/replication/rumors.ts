@@ -69,7 +69,7 @@ export class RecordRumors {
     this.#hot.delete(slot);
   }
 
-  /** The waiting records go without their spare transmissions. Returns false when none had any. */
+  /** Drops the redundant transmissions of the queued records. Returns false when there were none. */
   shorten(): boolean {
     let isShorter = false;
     for (const hot of this.#hot.values()) {

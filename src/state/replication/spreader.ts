@@ -128,7 +128,7 @@ export class Spreader {
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // Nobody else in our zone has it. The origin could not serve the requests of all for a large one.
+      // Nobody else in our zone has the record. If it is large, its origin could not serve the requests of all members.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);

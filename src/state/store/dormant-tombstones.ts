@@ -11,7 +11,10 @@ import type { Dormant } from './store-types.ts';
 export class DormantTombstones {
   /** By key as latin1, oldest first. */
   readonly deleted: BoundedMap<string, Dormant>;
-  /** Those of expired values. They are kept briefly, and a stream of them does not displace the deletions. */
+  /**
+   * The tombstones of expired values. They are kept briefly and separately, so that they cannot evict those of
+   * deletions.
+   */
   readonly expired: BoundedMap<string, Dormant>;
 
   constructor(max: number) {

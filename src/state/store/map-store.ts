@@ -436,7 +436,7 @@ export class MapStore implements ReconcileStore {
     this.#reportChange(key, isEnd ? 'expire' : 'set', slot, previous, entry.writer, false);
   }
 
-  /** A node is gone for good, or back again. While it is gone, its records are removed and refused. */
+  /** Marks an owner as gone or as back. While it is gone, its records are removed and refused. */
   setOwnerGone(node: string, isGone: boolean): void {
     if (isGone === this.#goneOwners.has(node)) return;
     if (!isGone) {

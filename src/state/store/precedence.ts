@@ -49,7 +49,7 @@ export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
   return base && compareStamps(base, { timeMs, counter }) > 0 ? base : { timeMs, counter };
 }
 
-/** True when two nodes have written a shared key, and the winner's had not seen the loser. */
+/** True when two nodes have written a shared key, and the winning node had not seen the losing write. */
 export function isConflict(winner: StateEntry, loser: StateEntry, { space }: RecordKey): boolean {
   // Two deletions are no conflict.
   if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
