@@ -4,6 +4,7 @@ import { deepStrictEqual } from 'node:assert';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildCommit, ROOT } from './build.ts';
+import { implementationsOf } from './implementations.ts';
 import { jsonFieldsOf } from './json-fields.ts';
 import { namesOf } from './names.ts';
 import { readHandoff, readTables, writeHandoff, writeTables } from './stored-actors.ts';
@@ -27,6 +28,7 @@ const names = await namesOf(build);
 write('names.txt', names.join('\n'));
 write('json.txt', (await jsonFieldsOf(build, names)).join('\n'));
 write('types.txt', new PublicTypes(build).list().join('\n'));
+write('implementations.txt', implementationsOf(build));
 writeMap(build, join(folder, 'map.snapshot'));
 write('map.expected.json', JSON.stringify(await readMap(build, join(folder, 'map.snapshot')), undefined, 1));
 if (names.includes('command hearsay agent')) {

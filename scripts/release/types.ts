@@ -22,6 +22,22 @@ const INTERNAL = [
   /^hearsay\/sim .* type ="state"$/,
 ];
 
+export const COMPILER_OPTIONS: ts.CompilerOptions = {
+  strict: true,
+  module: ts.ModuleKind.NodeNext,
+  target: ts.ScriptTarget.ESNext,
+  lib: ['lib.esnext.d.ts'],
+  types: ['node'],
+};
+
+/** An exported interface, with the number of its type parameters, and the names and types of its members. */
+export interface Implementable {
+  readonly entry: string;
+  readonly name: string;
+  readonly parameters: number;
+  readonly members: readonly (readonly [name: string, type: string])[];
+}
+
 type Step = readonly [step: string, types: readonly ts.Type[]];
 
 export class PublicTypes {
@@ -41,14 +57,7 @@ export class PublicTypes {
     );
     const program = ts.createProgram(
       files.map(([, file]) => file),
-      {
-        strict: true,
-        module: ts.ModuleKind.NodeNext,
-        target: ts.ScriptTarget.ESNext,
-        lib: ['lib.esnext.d.ts'],
-        types: ['node'],
-        typeRoots: [join(root, 'node_modules/@types')],
-      },
+      { ...COMPILER_OPTIONS, typeRoots: [join(root, 'node_modules/@types')] },
     );
     this.#checker = program.getTypeChecker();
     for (const [entry, file] of files) {
@@ -77,6 +86,33 @@ export class PublicTypes {
       }
     }
     return [...new Set(paths)].sort();
+  }
+
+  exported(): (readonly [entry: string, name: string])[] {
+    return [...this.#entries].flatMap(([entry, symbols]) => symbols.map(({ name }) => [entry, name] as const));
+  }
+
+  /** The interfaces that an object literal can implement, each under its first export. */
+  interfaces(): Implementable[] {
+    const checker = this.#checker;
+    const found = new Map<ts.Symbol, Implementable>();
+    for (const [entry, symbols] of this.#entries) {
+      for (const exported of symbols) {
+        const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
+        if (!(symbol.flags & ts.SymbolFlags.Interface) || symbol.flags & ts.SymbolFlags.Class || found.has(symbol))
+          continue;
+        const type = checker.getDeclaredTypeOfSymbol(symbol) as ts.InterfaceType;
+        const properties = type.getProperties();
+        if (type.getCallSignatures().length > 0 || properties.some(({ name }) => name.startsWith('__#'))) continue;
+        const flags = ts.TypeFormatFlags.NoTruncation | ts.TypeFormatFlags.UseAliasDefinedOutsideCurrentScope;
+        const members = properties.map((one) => {
+          const name = /^\w+$/.test(one.name) ? one.name : checker.symbolToString(one);
+          return [name, checker.typeToString(checker.getTypeOfSymbol(one), undefined, flags)] as const;
+        });
+        found.set(symbol, { entry, name: exported.name, parameters: type.typeParameters?.length ?? 0, members });
+      }
+    }
+    return [...found.values()];
   }
 
   has(path: string): boolean {
