@@ -55,6 +55,14 @@ export class Keyring {
     return () => this.#listeners.delete(listener);
   }
 
+  /**
+   * @internal
+   * @deprecated Use onChange().
+   */
+  onPrimary(listener: () => void): () => void {
+    return this.onChange(listener);
+  }
+
   /** All keys, primary first. Do not change the bytes. */
   get keys(): readonly Uint8Array[] {
     return this.#keys;
