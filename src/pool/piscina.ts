@@ -1,6 +1,6 @@
 import nodeModule from 'node:module';
-import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
+import { realPathOf } from './worker-file.ts';
 
 type PiscinaOptions = NonNullable<ConstructorParameters<typeof Piscina>[0]>;
 
@@ -35,7 +35,7 @@ function loaderOf(workerFile: string): () => typeof Piscina {
   // Not written as an import of `createRequire`: webpack understands that, and would warn that it does not
   // know the file.
   const require = nodeModule.createRequire(workerFile);
-  load = (require(fileURLToPath(workerFile)) as { loadPiscina: () => typeof Piscina }).loadPiscina;
+  load = (require(realPathOf(workerFile)) as { loadPiscina: () => typeof Piscina }).loadPiscina;
   if (!load) throw new Error(`${workerFile} belongs to another version of hearsay`);
   return load;
 }

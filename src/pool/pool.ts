@@ -1,10 +1,9 @@
-import { fileURLToPath } from 'node:url';
 import type { BackendName } from '../kernels/contract.ts';
 import { workerOptions } from '../util/node-options.ts';
 import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
 import { openAnswer, type PoolInput, type PoolOutput, runJob } from './jobs.ts';
 import { openPiscina } from './piscina.ts';
-import { WORKER_FILE } from './worker-file.ts';
+import { realPathOf, WORKER_FILE } from './worker-file.ts';
 
 /**
  * Large jobs are rare (a join, an exchange of a whole state) and short. So one thread is enough, and it may
@@ -115,7 +114,7 @@ async function openThreads(workerFile: string): Promise<Threads> {
   const pool = openPiscina(workerFile, {
     ...options,
     ...workerOptions(process.env),
-    filename: fileURLToPath(workerFile),
+    filename: realPathOf(workerFile),
   });
   return { run: (input, transferList = []) => pool.run(input, { transferList }), destroy: () => pool.destroy() };
 }

@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { existsSync, realpathSync } from 'node:fs';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /**
  * URL of the file from which hearsay's threads start, unless the option `workerFile` names another one. ''
@@ -23,7 +23,12 @@ function findWorkerFile(): string {
 export function engineFile(workerFile: string): URL {
   const cached = new URL(workerFile.replace(/\/worker\.cjs$/, '/worker-cached.cjs'));
   const isNode = !('bun' in process.versions || 'deno' in process.versions);
-  return isNode && existsSync(cached) ? cached : new URL(workerFile);
+  return pathToFileURL(realPathOf(isNode && existsSync(cached) ? cached : workerFile));
+}
+
+/** Under --preserve-symlinks, a thread that meets the worker file by two paths would load and run it twice. */
+export function realPathOf(file: URL | string): string {
+  return realpathSync(fileURLToPath(file));
 }
 
 /** The problem and the advice when the worker file is missing; undefined when it exists. */

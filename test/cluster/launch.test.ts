@@ -3,7 +3,8 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { Folder } from '../../scripts/programs.mjs';
 import { runNode } from '../../scripts/run.mjs';
 import { silentLogger } from '../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
@@ -11,7 +12,7 @@ import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { workerOptions } from '../../src/util/node-options.ts';
 import { startNode } from '../helpers/clusters.ts';
-import { ROOT } from '../helpers/files.ts';
+import { ROOT, readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
 
 const scratch = suiteFolder();
@@ -67,6 +68,17 @@ it('a cluster starts beside a preload with options that hold for the whole proce
   const NODE_OPTIONS = `--require ${file}  --use-openssl-ca --title shop --v8-pool-size=2 --zero-fill-buffers`;
   expect(await run(['-e', COMMONJS], { NODE_OPTIONS })).toBe('1 js');
 });
+
+it.each(['--preserve-symlinks', '--preserve-symlinks-main'])(
+  'a linked package sends a large message under %s',
+  async (NODE_OPTIONS) => {
+    const folder = new Folder();
+    onTestFinished(() => folder.end());
+    folder.write('app.mjs', readText('test/interop/tools/app.mjs'));
+    const program = folder.node(['app.mjs'], { NODE_OPTIONS });
+    expect([await program.ended(), program.output]).toEqual([0, expect.stringContaining('500000 bytes from b')]);
+  },
+);
 
 it('a thread starts with what remains of all options that Node allows', async () => {
   const kept = [...process.allowedNodeEnvironmentFlags]
