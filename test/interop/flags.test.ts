@@ -51,11 +51,13 @@ function formsOf(flag: string, all: readonly string[]): string[] {
   return value === undefined ? [flag, withValue] : [withValue];
 }
 
-mkdirSync(join(folder, 'node_modules'));
+mkdirSync(join(folder, 'node_modules', 'plain'), { recursive: true });
 symlinkSync(ROOT, join(folder, 'node_modules', 'hearsay'));
 copyFileSync(join(ROOT, 'test/interop/tools/app.mjs'), join(folder, 'app.mjs'));
 for (const file of ['empty.cjs', 'empty.cnf']) writeFileSync(join(folder, file), '');
-writeFileSync(join(folder, 'plain.mjs'), "console.log('it runs');");
+writeFileSync(join(folder, 'node_modules', 'plain', 'index.js'), "console.log('it runs');");
+writeFileSync(join(folder, 'node_modules', 'plain', 'package.json'), '{ "type": "module", "main": "index.js" }');
+writeFileSync(join(folder, 'plain.mjs'), "import 'plain';");
 // Like many tracing agents, it fails in a thread.
 writeFileSync(join(folder, 'trace.cjs'), "if (require('node:worker_threads').workerData?.hearsay) process.chdir('.');");
 

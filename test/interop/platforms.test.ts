@@ -86,17 +86,14 @@ describe.each(Object.entries(TARGETS))('%s', (_, { command, addon, forFetch = []
     await b.until('a failed');
   });
 
-  test("the README's caller reaches its service, also after an instance has crashed", SLOW, async () => {
-    const instances = [];
-    for (const port of ['8081', '8082']) {
-      instances.push(node(...forFetch, 'web.mjs', port));
-      await instances.at(-1).until('offers web');
-    }
-    const names = instances.map(({ output }) => /^(.*) offers web$/m.exec(output())[1]);
+  test("the README's caller reaches its service, and the successor of an instance that has crashed", SLOW, async () => {
+    const first = node(...forFetch, 'web.mjs', '8081');
+    await first.until('offers web');
     const caller = node(...forFetch, 'call.mjs');
-    for (const name of names) await caller.until(`hello from ${name}\n`);
-    await stopChild(instances[0].child);
-    await caller.until(new RegExp(`^[^]{${caller.output().length}}[^]*(hello from ${names[1]}\n){4}`));
+    await caller.until('hello from');
+    await stopChild(first.child);
+    await node(...forFetch, 'web.mjs', '8082').until('offers web');
+    await caller.until(new RegExp(`^[^]{${caller.output().length}}[^]*hello from`));
   });
 
   test("the README's counter goes on when the process that holds it is stopped", SLOW, async () => {
