@@ -195,7 +195,7 @@
 
 namespace hearsay::layout {
 
-/// Map key of hearsay's extension word (EXT_KEY).
+/// Map key of hearsay's capability flags (EXT_KEY).
 inline constexpr char kExtKey[] = "Hs";
 /// Map key of a member's layers (LAYERS_KEY).
 inline constexpr char kLayersKey[] = "Hl";

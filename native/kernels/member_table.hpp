@@ -246,7 +246,7 @@ class MemberTable {
     return record.port != 0 ? record.port : rows_.word(layout::table::defaultPort);
   }
 
-  /// Layers count only together with an extension word. A record without one comes from a member, or through
+  /// Layers count only together with capability flags. A record without them comes from a member, or through
   /// a member, that does not know layers.
   static uint32_t layers_in(const Record& record) { return record.ext != 0 ? record.layers : 0; }
 
@@ -419,7 +419,7 @@ class MemberTable {
     return need::none;
   }
 
-  /// Adds details from an alive message at a known incarnation: a newer extension word, or the layers and the
+  /// Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the
   /// start if we do not know them yet (we may have heard of the member through one that does not pass them
   /// on). These two alone are not gossiped. Returns need::none, or what is missing.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
@@ -532,7 +532,7 @@ class MemberTable {
     rows_.list_change(layout::change_kind::refute, slot, row.status, own, record, layout::change_flag::rebroadcast);
   }
 
-  /// Accepts a newer extension word of a member that is not dead. Returns true when a change was listed.
+  /// Accepts newer capability flags of a member that is not dead. Returns true when a change was listed.
   bool update_ext(uint32_t slot, uint32_t ext, uint32_t incarnation, uint32_t record, uint32_t flags) {
     using namespace layout;
     Row& row = rows_.row(slot);

@@ -59,7 +59,7 @@ export class ActorShard {
     this.states = statesOf((key) => this.#mailboxes.has(key));
   }
 
-  /** A fault of the program is a rejection. */
+  /** Runs a call, or queues it behind those of its key. Rejects when the program's code throws. */
   answer(key: string, request: Request): Answer | Promise<Answer> {
     const known = this.#mailboxes.size > 0 ? this.#mailboxes.get(key) : undefined;
     const mailbox = known ?? { size: 0, run: undefined, waiting: [], answer: undefined };

@@ -57,7 +57,7 @@ export class AgentClient {
     return new AgentClient(socketPath, { socketPath });
   }
 
-  /** Finds the agent that is meant: the first one of this machine, when nothing is said. */
+  /** Finds the agent that the flags name, or by default the first one on this machine. */
   static async find({ agent, address, token }: AgentChoice): Promise<AgentClient> {
     if (address !== undefined) return AgentClient.#ofAddress(address, token);
     const agents = await findAgents();

@@ -65,8 +65,8 @@ export class FrameWriter {
   }
 
   /**
-   * The pieces of the next record, at most `bytesMax`. It may be fewer than wait: a header is never split, and a
-   * full record ends with a frame, so that the receiver can keep a long one without a copy.
+   * Takes the pieces of the next record, at most `bytesMax` bytes. It may take less than would fit, because a header is
+   * never split, and a full record ends with a whole frame, so that the receiver can keep a long one without a copy.
    */
   take(bytesMax: number): Uint8Array[] {
     const pieces: Uint8Array[] = [];

@@ -45,7 +45,7 @@ export const CHANGE_KIND = {
   conflict: 6,
   /** A dead or left row was removed. Its slot is free, and its nameId may be reused. */
   reap: 7,
-  /** Only the extension word changed, or we learned which layers the member runs. */
+  /** Only the capability flags changed, or we learned which layers the member runs. */
   ext: 8,
 } as const;
 
@@ -58,7 +58,7 @@ export const CHANGE_FLAG = {
   /** This record created the row. */
   created: 8,
   addressChanged: 16,
-  /** The `stalled` bit of the extension word changed. */
+  /** The `stalled` bit of the capability flags changed. */
   stallChanged: 32,
   /** The change is about the local member. */
   self: 64,
@@ -250,17 +250,17 @@ export interface MemberTable extends Kernel {
    */
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
 
-  /** Sets our own extension word in our row. The incarnation stays the same. */
+  /** Sets our own capability flags in our row. The incarnation stays the same. */
   setOwnExt(ext: number, nowMs?: number): void;
   /**
-   * Notes an extension word that the member itself has sent (ping, ack). Returns 1 if it was newer and a
+   * Notes capability flags that the member itself has sent (ping, ack). Returns 1 if they were newer and a
    * change was listed, else 0.
    */
   noteExt(slot: number, ext: number, nowMs?: number): number;
 
   /**
    * Writes members as push/pull node states (§7.6) into `out` from `at`, in the order of their slots: `count`
-   * slots from `first` on, by default all. The key "Hs" is written for members with an extension word.
+   * slots from `first` on, by default all. The key "Hs" is written for members with capability flags.
    * Returns the end offset, or -(bytes needed in all) when `out` is too small.
    */
   encodeState(out: Uint8Array, at: number, first?: number, count?: number): number;
@@ -329,7 +329,7 @@ export interface BroadcastQueue extends Kernel {
  * The content is needed for one call only, so all engines of a thread may share one.
  *
  * The item of a row has 64 bits. Its name half is the upper half of the SipHash of the name. Its state half is a hash
- * of name, profile, incarnation, status, extension word and salt. For a suspect row, profile and extension word are
+ * of name, profile, incarnation, status, capability flags and salt. For a suspect row, profile and capability flags are
  * left out. Dead and left rows have no item: two nodes may have learned of a death differently and forget it at
  * different times, and they need not reconcile that. The interners keep the keyed hashes of names and profiles.
  */

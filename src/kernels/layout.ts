@@ -147,7 +147,7 @@ export const RECORD = {
   sourceIpLength: 56, // u8
   nack: 57, // u8: Nack of an indirect ping
   sourcePort: 58, // u16
-  ext: 60, // u32: hearsay's extension word (EXT), 0 = absent
+  ext: 60, // u32: hearsay's capability flags (EXT), 0 = absent
   stride: 64,
 } as const;
 export const RECORD_FLAG = {
@@ -229,7 +229,7 @@ export const ROW = {
   generation: 14, // u16, incremented when the row gets another member, or another process of its member
   statusSinceMs: 16, // f64: when the status last changed; -1 = never
   position: 24, // ringPosition() of the name
-  ext: 28, // extension word; in a free row the link to the next one
+  ext: 28, // capability flags; in a free row the link to the next one
   stride: 32,
 } as const;
 export const ROW_FLAG = {
@@ -400,7 +400,7 @@ export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, stri
  */
 export const DELTA_FLAG = {
   status: 3,
-  /** Together with `ext`, instead of a status: the row is alive, and its start follows the extension word. */
+  /** Together with `ext`, instead of a status: the row is alive, and its start follows the capability flags. */
   start: 1,
   ip16: 4,
   samePort: 8,

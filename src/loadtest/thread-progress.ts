@@ -1,5 +1,6 @@
-/** Timers run ahead of the slowest thread by up to this time, and are held back by at most that one, ms. */
+/** How far a thread's timers may run ahead of the slowest thread, ms. */
 const SLACK_MS = 30;
+/** The longest time for which they are held back, ms. */
 const LAG_MS_MAX = 2000;
 /** The numbers of a thread. */
 const DRAINED = 0;

@@ -59,7 +59,7 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
-  /** The extension word in the standing ack, 0 = there is none. */
+  /** The capability flags in the standing ack, 0 = there is none. */
   #ackExt = 0;
 
   /**

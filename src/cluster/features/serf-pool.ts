@@ -35,8 +35,9 @@ export class SerfPool {
   #joinTime = 0;
   #isLeaving = false;
   #isStopped = false;
-  /** Whether an agent's state has had this node in it, and the number of such states. */
+  /** True once the state of a Serf agent has listed this node. */
   #isListed = false;
+  /** The number of states that Serf agents have sent. */
   #states = 0;
   #asking: Promise<boolean> | undefined;
   #reactions = 0;

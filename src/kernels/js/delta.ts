@@ -36,9 +36,9 @@ const CHECKSUM_BYTES = 4;
  *   checksum u32 (lower half of XXH3-64 of the rest) | rows varint | bytes of names and addresses varint |
  *   five column lengths | columns
  *
- * The columns are: flags; names (bytes shared with the one before, own bytes); incarnations and extension words;
+ * The columns are: flags; names (bytes shared with the one before, own bytes); incarnations and capability flags;
  * addresses and ports; layers (u32) with versions, and metadata (0 and the string, or its number in the dictionary plus
- * one). A row that is not alive is name, status and incarnation. In version 2 an alive row with an extension word may
+ * one). A row that is not alive is name, status and incarnation. In version 2 an alive row with capability flags may
  * have flag 1: its start follows the word.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {

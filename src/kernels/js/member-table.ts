@@ -387,7 +387,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Adds details from an alive message at a known incarnation: a newer extension word, or the layers and the
+   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the
    * start if we do not know them yet (we may have heard of the member through one that does not pass them
    * on). These two alone are not passed on as updates. Returns NEED.none, or what is missing.
    */
@@ -525,7 +525,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     );
   }
 
-  /** Accepts a newer extension word of a member that is not dead. Returns true when a change was listed. */
+  /** Accepts newer capability flags of a member that is not dead. Returns true when a change was listed. */
   #updateExt(slot: number, ext: number, incarnation: number, record: number, flags: number): boolean {
     const rows = this.#rows;
     const row = rows.at(slot);

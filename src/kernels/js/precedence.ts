@@ -115,7 +115,7 @@ export function refutingIncarnation(ownIncarnation: number, accusedIncarnation: 
 }
 
 /**
- * True when the extension word of an alive message replaces the known one. It must not come from an earlier
+ * True when the capability flags of an alive message replace the known ones. They must not come from an earlier
  * incarnation. It must be the first one, or have a higher incarnation or a higher sequence (bits 8..31).
  */
 export function extSupersedes(
@@ -130,7 +130,7 @@ export function extSupersedes(
 }
 
 /**
- * True when other members know a different extension word of us at our own incarnation, and it is not older than ours.
+ * True when other members know different capability flags of us at our own incarnation, which are not older than ours.
  * It then comes from a previous process of this node. Our own word would never replace it, so we have to refute it.
  */
 export function extContradicts(ownExt: number, claimedExt: number): boolean {

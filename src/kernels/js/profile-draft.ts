@@ -21,7 +21,7 @@ export class ProfileDraft {
 
   /**
    * Reads the profile from the record at `at`. The lengths have been checked. Missing version bytes count as
-   * zeros. Layers count only together with an extension word. A record without one comes from a member, or
+   * zeros. Layers count only together with capability flags. A record without them comes from a member, or
    * through a member, that does not know layers.
    */
   compose(codec: PacketCodec, at: number, defaultPort: number): void {
@@ -180,7 +180,7 @@ function isMeta(profiles: JsInterner, profileId: number, bytes: Uint8Array, at: 
   return end - start === length && sameBytes(profiles.u8, start, bytes, at, length);
 }
 
-/** The layers in the record at `at`. They count only together with an extension word. */
+/** The layers in the record at `at`. They count only together with capability flags. */
 export function layersIn({ u32 }: PacketCodec, at: number): number {
   return u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number);
 }

@@ -70,7 +70,7 @@ ORDER[MESSAGE.nack] = [FIELD.seqNo];
 
 const KINDS = MESSAGE.nack + 1;
 /**
- * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the extension word. Only the
+ * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the capability flags. Only the
  * two kinds that describe a member have layers and a start.
  */
 const FIELDS_OF = new Uint32Array(KINDS);

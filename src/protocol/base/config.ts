@@ -20,8 +20,7 @@ export const PROTOCOL_VERSION_MAX = 5;
 export const LABEL_BYTES_MAX = 255;
 
 /**
- * All settings of an engine, flat and readonly. Make them with lan(), wan() or local(). The engine checks
- * them with validateConfig().
+ * All settings of an engine, flat and readonly. The engine checks them when it is created.
  */
 export interface EngineConfig extends TuningValues {
   /** Must be unique in the cluster, because it is the key of the member table. 1 to 512 bytes of UTF-8. */

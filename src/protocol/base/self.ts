@@ -9,7 +9,7 @@ import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from '.
 
 const PAUSE_BITS = 3 << EXT.pauseShift;
 
-/** What a member with this configuration announces in its extension word. */
+/** What a member with this configuration announces in its capability flags. */
 export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
 }
@@ -20,7 +20,7 @@ export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineCon
   return ring | (startedMs === 0 ? 0 : START_BIT);
 }
 
-/** Pause level in a member's extension word, 0 to 3: how long its process is paused at times. */
+/** Pause level in a member's capability flags, 0 to 3: how long its process is paused at times. */
 export function pauseLevelOf(ext: number): number {
   return (ext & PAUSE_BITS) >>> EXT.pauseShift;
 }
@@ -32,7 +32,7 @@ export class Self {
   readonly address: Address;
   readonly vsn: Uint8Array;
   meta: Uint8Array;
-  /** Our extension word; 0 = we send only what memberlist sends (protocol §20). */
+  /** Our capability flags; 0 = we send only what memberlist sends (protocol §20). */
   ext: number;
   /** The layers that we run: bit n = the layer with id n. Never changes. */
   readonly layers: number;

@@ -5,7 +5,7 @@ export const HEARTBEAT = 0;
 
 /** Waits for the answer to a ping. */
 export interface Waiting {
-  /** An ack came. `ext` is its extension word, 0 = none. `payload` is a view of its payload. */
+  /** An ack came. `ext` has its capability flags, 0 = none. `payload` is a view of its payload. */
   onAck(nowMs: number, ext: number, payload: Uint8Array): void;
   /** A relay reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
   onNack(nowMs: number, evidence: number): void;

@@ -55,7 +55,7 @@ export class Heartbeats {
     this.#keys = context.config.keyring?.keys;
   }
 
-  /** True when the keeper's datagrams no longer fit our extension word or our keys. */
+  /** True when the keeper's datagrams no longer fit our capability flags or our keys. */
   get isOutdated(): boolean {
     if (!this.#context.self.isFast) return false;
     const { config, self } = this.#context;

@@ -47,8 +47,8 @@ export class Dissemination {
 
   /**
    * Passes on an alive message (or an alive entry of a push/pull) about `slot`. It is sent with the
-   * incarnation at which we accepted it, and with the newest extension word. A message about our own name
-   * comes from another process, so its extension word is kept. `change` is the change that it has caused.
+   * incarnation at which we accepted it, and with the newest capability flags. A message about our own name
+   * comes from another process, so its capability flags are kept. `change` is the change that it has caused.
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;

@@ -68,7 +68,7 @@ export class MemberEvents {
     if (this.#wanted.dead) this.#report('dead', slot);
   }
 
-  /** The extension word or the incarnation of a member has changed, and nothing else. */
+  /** The capability flags or the incarnation of a member has changed, and nothing else. */
   onRevised(slot: number, flags = 0): void {
     this.#revise(slot);
     this.#noteStall(slot, flags);

@@ -235,7 +235,7 @@ export class Membership {
     this.announce(nowMs);
   }
 
-  /** Announces a new extension word of ours, at the same incarnation. */
+  /** Announces new capability flags of ours, at the same incarnation. */
   announceExt(nowMs: number): void {
     this.#updates.announceSelf(URGENCY.own);
     this.#events.onRevised(this.#context.members.selfSlot);
@@ -267,8 +267,8 @@ export class Membership {
   }
 
   /**
-   * Notes an extension word from a ping or an ack of the member itself. These carry no layers, and a member with a word
-   * but no layers is taken for an old release. So its first word must come in an alive message (protocol §20).
+   * Notes capability flags from a ping or an ack of the member itself. These carry no layers, and a member with flags
+   * but no layers is taken for an old release. So its first flags must come in an alive message (protocol §20).
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;

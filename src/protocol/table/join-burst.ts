@@ -26,7 +26,7 @@ export const EXPECTED_MS = 40_000;
 const MEMBER_MS = 20;
 const MEMBERS_MAX = 10_000;
 
-/** True when a member with this extension word waits for the list of a join burst. */
+/** True when a member with these capability flags waits for the list of a join burst. */
 export function readsJoinLists(ext: number): boolean {
   return (ext & EXT.fast) !== 0 && (ext & EXT.deltaSync) !== 0;
 }

@@ -177,7 +177,7 @@ export class RecordView implements AliveParts {
     this.#u8[this.#at + RECORD.port + 1] = 0;
   }
 
-  /** Removes extension words and layers, as if a memberlist member had passed it on. */
+  /** Removes capability flags and layers, as if a memberlist member had passed it on. */
   forgetExtensions(): void {
     this.#u32[(this.#at + RECORD.ext) >>> 2] = 0;
     this.#u32[(this.#at + RECORD.layers) >>> 2] = 0;
@@ -231,7 +231,7 @@ export function nextAccused({ recordsOffset, u8 }: PacketCodec, first: number, e
   return end;
 }
 
-/** Without extensions we pass on only what memberlist would: no extension words and no layers. */
+/** Without extensions we pass on only what memberlist would: no capability flags and no layers. */
 export function forgetExtensions(codec: PacketCodec, first: number, count: number): void {
   for (let i = first; i < first + count; i++) {
     const record = RECORDS.of(codec, i);

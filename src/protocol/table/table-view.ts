@@ -127,7 +127,7 @@ export class TableView {
   status(slot: number): Status {
     return this.#kernels.table.u8[this.#at(slot) + ROW.status] as Status;
   }
-  /** Extension word; 0 when the member has never sent one. */
+  /** Capability flags; 0 when the member has never sent any. */
   ext(slot: number): number {
     return this.#row(slot, ROW.ext);
   }
