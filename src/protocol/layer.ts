@@ -286,13 +286,13 @@ export interface LayerPort {
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
   /** @internal The same for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is passed on whole. */
-  deliverBatch(id: string, origin: string, batch: Uint8Array): boolean;
+  deliverBatch?(id: string, origin: string, batch: Uint8Array): boolean;
   /** @internal True when the member reads batches. */
-  readsBatches(member: MemberRef): boolean;
+  readsBatches?(member: MemberRef): boolean;
   /** @internal True when all living members read batches. With `ofLayer`, only those with this layer count. */
-  allReadBatches(ofLayer: boolean): boolean;
+  allReadBatches?(ofLayer: boolean): boolean;
   /** @internal Like emit(), with one event for each message of a valid batch. */
-  emitBatch(batch: Uint8Array, from: string): void;
+  emitBatch?(batch: Uint8Array, from: string): void;
   /**
    * Sends a broadcast in one packet to a member without this layer. If that member runs hearsay, it passes
    * the message on by gossip, and its program gets it once.

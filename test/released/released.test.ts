@@ -10,6 +10,7 @@ import { readHandoff } from '../../scripts/release/stored-actors.ts';
 import { readAgent } from '../../scripts/release/stored-agent.ts';
 import { readMap } from '../../scripts/release/stored-map.ts';
 import { PublicTypes } from '../../scripts/release/types.ts';
+import { compile } from '../house/compile.ts';
 
 const FOLDER = join(ROOT, 'test', 'released');
 const RELEASES = readdirSync(FOLDER).filter((name) => /^[0-9a-f]{7,40}$/.test(name));
@@ -47,6 +48,14 @@ describe.each(RELEASES)('release %s', (commit) => {
   it('every command, flag, setting, route, warning, metric and make target is still there', () => {
     expect(linesOf('names.txt').filter((name) => !names.has(name))).toEqual([]);
   });
+
+  if (existsSync(pathOf('implementations.txt'))) {
+    // Guarantee release-1
+    it('a program that implements its interfaces compiles', () => {
+      const options = { module: 'nodenext', target: 'esnext', skipLibCheck: true };
+      expect(compile('typescript', options, { 'main.mts': read('implementations.txt') })).toBe('');
+    });
+  }
 
   // Guarantee release-2
   it('its map snapshot opens whole', async () => {

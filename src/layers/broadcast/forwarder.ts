@@ -400,7 +400,7 @@ export class Forwarder {
 
   /** The sender of a batch may not have known of a member that cannot read it. */
   #isReadBy(member: MemberRef): boolean {
-    return !this.#message.isBatch || this.#parts.port.readsBatches(member);
+    return !this.#message.isBatch || this.#parts.port.readsBatches?.(member) === true;
   }
 
   /** Members without this layer get what fits in a packet. They answer no requests. */

@@ -114,7 +114,7 @@ export class Broadcast implements Layer {
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
       random: () => Math.floor(port.random() * 2 ** 32),
-      mayBatch: () => port.allReadBatches(false),
+      mayBatch: () => port.allReadBatches?.(false) === true,
       begin: (message) => this.#begin(message),
       progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
       // For the leaves of this member: the parts are not put together here.
@@ -156,7 +156,7 @@ export class Broadcast implements Layer {
       answer(new Error('the batch is malformed'));
       return;
     }
-    const pieces = this.#port.allReadBatches(false)
+    const pieces = this.#port.allReadBatches?.(false)
       ? cutBatch(request.data, this.#outgoing.batchBytesMax)
       : entriesOf(request.data).map((data) => ({ data, count: 0 }));
     const results: (BroadcastResult | undefined)[] = [];

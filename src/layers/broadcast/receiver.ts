@@ -140,7 +140,7 @@ export class Receiver {
     const queue = origin === this.#port.self.name ? undefined : this.#queue;
     const hasCapacity = queue?.reserve(data) ?? true;
     const isPassed = isBatch
-      ? this.#port.deliverBatch(id, origin, data)
+      ? this.#port.deliverBatch?.(id, origin, data) === true
       : this.#port.deliverBroadcast(id, origin, data);
     if (!isPassed) queue?.cancel(data);
     return hasCapacity;

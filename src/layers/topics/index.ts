@@ -105,10 +105,10 @@ function treePortOf(port: LayerPort): LayerPort {
     emit: (body, from) => port.emit(encodeTopicEvent('tree', body), from),
     sendPlainBroadcast: () => {},
     // Members without topics get none of these messages.
-    allReadBatches: () => port.allReadBatches(true),
+    allReadBatches: () => port.allReadBatches?.(true) === true,
     deliverBatch: (id, origin, batch) => {
       if (!isNew(id, origin, countEntries(batch, (start, end) => isFrame(batch, start, end)) > 0)) return false;
-      port.emitBatch(batch, origin);
+      port.emitBatch?.(batch, origin);
       return true;
     },
     deliverBroadcast: (id, origin, frame) => {

@@ -53,7 +53,7 @@ export interface LayerCarrier extends ZoneActions {
   send(slot: number, message: Uint8Array, options: SendOptions): void;
   /** Passes a broadcast to the program. Returns false when it had already arrived. */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
-  deliverBatch: LayerPort['deliverBatch'];
+  deliverBatch: Required<LayerPort>['deliverBatch'];
   /** Sends a broadcast to a member that does not have the layer `broadcast`. */
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
   /** As LayerPort.sendOnSlices(), with the id byte in front of each body. */
