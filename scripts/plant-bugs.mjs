@@ -33,7 +33,7 @@ export const BUGS = [
     name: 'late-timer',
     what: 'the timer of a suspicion is not cancelled when the member refutes it',
     file: 'src/protocol/detector/suspicions.ts',
-    from: "    this.#context.timers.cancel(running.endToken);\n    this.#context.timers.cancel(running.stepToken);\n    this.#investigations.remove('suspicion', running);",
+    from: "    this.#context.timers.cancel(running.suspicion.token);\n    this.#context.timers.cancel(running.suspicion.remindToken);\n    this.#investigations.remove('suspicion', running);",
     to: '',
   },
   {

@@ -13,7 +13,7 @@ check() {
 }
 
 check sweeps
-check interop "installs ecosystem flags"
+check interop "installs ecosystem flags restarts"
 check platforms
 
 # Short forms of the benchmarks that the manual names. They show that each still runs, and publish nothing.
@@ -22,6 +22,7 @@ check maps "--days 1"
 check founding "--members 60"
 check pubsub "--processes 3 --bytes 100 --rounds 1"
 check calls
+check watchers
 check loadtest "--nodes 1000"
 
 if ((${#failed[@]} > 0)); then

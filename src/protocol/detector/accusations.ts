@@ -101,7 +101,7 @@ export class Accusations implements AccusationScreen {
     if (record.kind === MESSAGE.suspect && !policyOf(this.#context, slot).checksFirst) return false;
     const accuser = members.find(record.from);
     const isOfMemberlist = isFromMember && members.ext(accuser < 0 ? slot : accuser) === 0;
-    return !isOfMemberlist && (!suspicions.isVerified(slot) || suspicions.isWon(slot));
+    return !isOfMemberlist && (suspicions.get(slot)?.isChecked !== true || suspicions.isWon(slot));
   }
 
   #check(slot: number, kind: number, from: Uint8Array, claim: AccusationKind, crashed = 0): void {

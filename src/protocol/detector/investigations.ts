@@ -3,19 +3,13 @@ import type { Suspicion } from '../table/suspicion.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import type { CHECK, CRASH_PROBE, EventOf, RING_PROBE, StageOf, SUSPICION } from './transitions.ts';
 
-/** A suspicion with its timers. It exists exactly while the suspect's row has ROW_FLAG.suspicion. */
+/** A suspicion with its poll. It exists exactly while the suspect's row has ROW_FLAG.suspicion. */
 export interface RunningSuspicion {
   readonly slot: number;
   readonly suspicion: Suspicion;
   stage: StageOf<typeof SUSPICION>;
   /** Only our own suspicions on the ring have one. */
   poll: MajorityPoll | undefined;
-  /** Of the timers for the end, and for the next packet to the suspect. 0 = none. */
-  endToken: number;
-  stepToken: number;
-  reminders: number;
-  /** A step's timer has fired late. */
-  wasLate: boolean;
 }
 
 /** An accusation that counts only if the accused does not answer us. */

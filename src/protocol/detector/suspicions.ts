@@ -53,10 +53,6 @@ export class Suspicions implements SuspicionTimers {
     return this.#running(slot)?.suspicion;
   }
 
-  isVerified(slot: number): boolean {
-    return this.#running(slot)?.stage === 'verified';
-  }
-
   isWon(slot: number): boolean {
     return this.#running(slot)?.poll?.isWon === true;
   }
@@ -92,8 +88,7 @@ export class Suspicions implements SuspicionTimers {
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isWitnessed, extraMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
     suspicion.isOwn = isOwn;
-    const timers = { endToken: 0, stepToken: 0, reminders: 0, wasLate: false };
-    const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#nextPoll, ...timers };
+    const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#nextPoll };
     this.#nextPoll = undefined;
     if (isOwn) take(running, 'silence');
     this.#investigations.add('suspicion', running);
@@ -120,8 +115,8 @@ export class Suspicions implements SuspicionTimers {
     const running = this.#running(slot);
     if (running === undefined) return undefined;
     if (running.stage !== 'dead') take(running, 'update');
-    this.#context.timers.cancel(running.endToken);
-    this.#context.timers.cancel(running.stepToken);
+    this.#context.timers.cancel(running.suspicion.token);
+    this.#context.timers.cancel(running.suspicion.remindToken);
     this.#investigations.remove('suspicion', running);
     running.poll?.close();
     return running.suspicion;
@@ -130,9 +125,9 @@ export class Suspicions implements SuspicionTimers {
   /** Repeats a witnessed suspicion to the suspect, or checks any other. */
   onStep(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const running = this.#running(slot);
-    if (running?.stepToken !== token) return;
+    if (running?.suspicion.remindToken !== token) return;
     const { suspicion } = running;
-    running.wasLate ||= isLateOnRing(this.#context.config, nowMs - dueMs);
+    suspicion.wasLate ||= isLateOnRing(this.#context.config, nowMs - dueMs);
     if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, running);
     else {
       this.#check(nowMs, running);
@@ -145,7 +140,7 @@ export class Suspicions implements SuspicionTimers {
   onEnd(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const { config, members, self, stats } = this.#context;
     const running = this.#running(slot);
-    if (running?.endToken !== token) return;
+    if (running?.suspicion.token !== token) return;
     const { poll } = running;
     const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
     if (poll?.vetoer !== undefined) {
@@ -202,9 +197,10 @@ export class Suspicions implements SuspicionTimers {
   }
 
   /** Under overload votes are late, and an unconfirmed declaration would make every member check it. */
-  #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll, wasLate }: RunningSuspicion): boolean {
+  #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     if (!poll?.isUndecided) return false;
-    const isOverloaded = isLateOnRing(this.#context.config, lateMs) || wasLate || suspicion.isPostponed || poll.isLate;
+    const isOverloaded =
+      isLateOnRing(this.#context.config, lateMs) || suspicion.wasLate || suspicion.isPostponed || poll.isLate;
     return isOverloaded && nowMs - Math.max(suspicion.startMs, poll.answeredMs) < pollWaitMs(lateMs);
   }
 
@@ -225,13 +221,13 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, self } = this.#context;
     this.#direct.sendSuspect(running.slot, members.incarnation(running.slot), self.name);
     // Each attempt of the poll needs the time of two reminders.
-    if (running.reminders++ % 2 === 0) running.poll?.send();
+    if (running.suspicion.reminders++ % 2 === 0) running.poll?.send();
     this.#stepIn(nowMs, reminderMs(config), running);
   }
 
   #stepIn(nowMs: number, delayMs: number, running: RunningSuspicion): void {
     const dueMs = nowMs + Math.max(1, Math.ceil(delayMs));
-    running.stepToken = this.#context.timers.schedule(dueMs, TIMER.remind, running.slot);
+    running.suspicion.remindToken = this.#context.timers.schedule(dueMs, TIMER.remind, running.slot);
   }
 
   #postpone(running: RunningSuspicion, untilMs: number): void {
@@ -242,12 +238,13 @@ export class Suspicions implements SuspicionTimers {
   #scheduleEnd(running: RunningSuspicion): void {
     const { timers } = this.#context;
     const { deadlineMs, isOwn } = running.suspicion;
-    timers.cancel(running.endToken);
+    timers.cancel(running.suspicion.token);
     if (isOwn) timers.urge(deadlineMs);
-    running.endToken = timers.schedule(deadlineMs, TIMER.suspicion, running.slot);
+    running.suspicion.token = timers.schedule(deadlineMs, TIMER.suspicion, running.slot);
   }
 }
 
 function take(running: RunningSuspicion, event: EventOf<typeof SUSPICION>): void {
   running.stage = SUSPICION.transition(running.stage, event);
+  running.suspicion.isChecked ||= running.stage === 'verified';
 }

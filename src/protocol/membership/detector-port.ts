@@ -5,8 +5,6 @@ import type { Suspicion } from '../table/suspicion.ts';
 /** What the member table needs of the failure detector: a timer for each suspect. */
 export interface SuspicionTimers {
   get(slot: number): Suspicion | undefined;
-  /** True once a suspect has failed to answer us, in a probe or in the check of an accusation. */
-  isVerified(slot: number): boolean;
   /** True when we have won the poll about a suspect, so that our dead declaration will be confirmed. */
   isWon(slot: number): boolean;
   /** With `isWitnessed` only the suspect is notified, repeatedly. */

@@ -8,7 +8,7 @@ export interface SuspicionLimits {
 
 /**
  * A running suspicion: who accuses, and when it ends if nobody refutes (protocol §12). It has no timer
- * itself: the detector schedules `deadlineMs`.
+ * itself: the detector schedules `deadlineMs`, and ignores timers whose token is not `token`.
  *
  * Invariants: confirmations <= wanted. There are at most wanted + 1 accusers. deadlineMs is never before the
  * start plus minMs, and confirmations only bring it closer.
@@ -26,6 +26,11 @@ export class Suspicion {
   #others: Set<string> | undefined;
   #confirmations = 0;
   #deadlineMs: number;
+  /** Token of the timer for the end. Set by whoever schedules it. */
+  token = 0;
+  /** Token of the timer for the next packet to the suspect. 0 = none. */
+  remindToken = 0;
+  reminders = 0;
   /**
    * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
    * followed.
@@ -40,8 +45,12 @@ export class Suspicion {
   hasCrashed = false;
   /** The deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
+  /** The timer of a reminder has fired late. */
+  wasLate = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;
+  /** True once the suspect has failed to answer us, in a probe or in the check of an accusation. */
+  isChecked = false;
 
   /**
    * `n` is the number of table entries of any status. `accuser` does not count as a confirmation. With
