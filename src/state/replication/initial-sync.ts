@@ -26,11 +26,12 @@ export type Synced = (compared: number, lostWith?: string) => void;
 export class InitialSync {
   /** When advance() is due, unless a message comes first. */
   dueMs = Number.POSITIVE_INFINITY;
+  /** True once an exchange with any member was complete. */
+  hasFinishedAny = false;
   #comparisons: Comparisons;
   readonly #waiting: Synced[] = [];
   /** Members that have sent us a part of their copy while ours was new, with the oldest stamp in it. */
   readonly #unfinished = new Map<string, number>();
-  #hasFinishedAny = false;
   readonly #peers: ReplicaPeers;
   readonly #prng: Prng;
   readonly #port: InitialSyncPort;
@@ -66,7 +67,7 @@ export class InitialSync {
   noteFinished(nowMs: number, peer: string): boolean {
     const isOlder = this.#isBefore(nowMs, this.#unfinished.get(peer));
     this.#unfinished.delete(peer);
-    this.#hasFinishedAny = true;
+    this.hasFinishedAny = true;
     return isOlder;
   }
 
@@ -113,7 +114,7 @@ export class InitialSync {
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {
       if (this.#peers.has(peer)) continue;
-      if (!this.#hasFinishedAny || this.#isBefore(nowMs, oldestMs)) return peer;
+      if (!this.hasFinishedAny || this.#isBefore(nowMs, oldestMs)) return peer;
       this.#unfinished.delete(peer);
     }
     return undefined;

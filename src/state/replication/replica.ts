@@ -445,6 +445,9 @@ export class Replica {
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
     if (!report.isComplete) this.stats.exchangesFailed++;
+    // A new copy whose first partner has gone would stay empty until the next regular exchange.
+    const needsPartner = !this.#initialSync.hasFinishedAny && !this.#replicaPeers.mayShare(report.peer);
+    if (needsPartner && this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
     const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
     const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
     if (!hasFound && !this.#wantsFull) return;
