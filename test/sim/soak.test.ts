@@ -25,3 +25,7 @@ it('the reference model allows a version from when it is made until its successo
     'present',
   ]);
 });
+
+it('a new registry whose first partner has died gets the instances from another member (seed 870)', async () => {
+  expect((await runSoakTrial(870)).problem).toBeUndefined();
+});
