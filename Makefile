@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -117,6 +117,9 @@ fuzz: build ## Ten million seeded mutations of packets and streams
 
 fuzz-native: $(INSTALLED) ## Fuzz the C++ kernels under ASan and UBSan, a minute each (clang, else g++)
 	@node scripts/fuzz-native.mjs $(ARGS)
+
+sanitizers: build ## Run the tests of the whole addon under ASan and UBSan (2 minutes; Linux with g++)
+	@$(NODE_TS) scripts/sanitizers.ts $(ARGS)
 
 fuzz-long: build ## A hundred million inputs over all targets, in half an hour; goes on where it was stopped
 	@node scripts/fuzz-long.mjs $(ARGS)

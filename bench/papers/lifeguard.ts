@@ -189,13 +189,17 @@ export const lifeguard: Experiment<Job, Result> = {
             Math.max(5, 130 * any),
             about(100 * fp > Math.max(5, 130 * any) * swim.fp, NOTES.suspicion),
           ),
-          atMost(
-            `${config}: the same at healthy members (${healthyCounts})`,
-            (100 * fpHealthy) / swim.fpHealthy,
-            100 * healthy,
-            Math.max(10, 150 * healthy),
-            about(100 * fpHealthy > Math.max(10, 150 * healthy) * swim.fpHealthy, NOTES.suspicion),
-          ),
+          ...(swim.fpHealthy === 0
+            ? []
+            : [
+                atMost(
+                  `${config}: the same at healthy members (${healthyCounts})`,
+                  (100 * fpHealthy) / swim.fpHealthy,
+                  100 * healthy,
+                  Math.max(10, 150 * healthy),
+                  about(100 * fpHealthy > Math.max(10, 150 * healthy) * swim.fpHealthy, NOTES.suspicion),
+                ),
+              ]),
           near(
             `${config}: messages, % of SWIM`,
             (100 * packets) / swim.packets,
@@ -226,6 +230,8 @@ export const lifeguard: Experiment<Job, Result> = {
     }
     return {
       rows,
+      lines:
+        swim.fpHealthy === 0 ? ['Not measured: false positives at healthy members, of which SWIM had none here.'] : [],
       data: {
         counts: Object.fromEntries(
           sums.map(({ config, fp, fpHealthy, packets, bytes }) => [config, { fp, fpHealthy, packets, bytes }]),

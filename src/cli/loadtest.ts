@@ -4,14 +4,16 @@ import { Command, Option } from 'commander';
 import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import { htmlReport } from '../loadtest/html.ts';
 import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } from '../loadtest/report.ts';
-import { checkMemory, estimateBytes, type Progress, runLoadTest, scenarioOf } from '../loadtest/run.ts';
+import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../loadtest/run.ts';
 import { killing, SCENARIOS, type Scenario } from '../loadtest/scenarios.ts';
 import { simulateLoadTest } from '../loadtest/simulated.ts';
 import type { ProfileName } from '../protocol/base/config.ts';
+import { ZONES_MAX } from '../protocol/table/scope.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
+import { LoadTestProgress } from './loadtest-progress.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
-import { pad, padLeft, seconds, Terminal } from './output/terminal.ts';
+import { many, pad, padLeft, seconds, Terminal } from './output/terminal.ts';
 
 const EXIT_USAGE = 2;
 
@@ -28,6 +30,7 @@ interface LoadTestCommandOptions {
   readonly backend?: 'native' | 'js';
   readonly udp: 'auto' | 'dgram' | 'batched';
   readonly keys?: boolean;
+  readonly zones?: number;
   readonly threads?: number;
   /** Deprecated alias of `threads`. */
   readonly shards?: number;
@@ -88,6 +91,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
     )
     .addOption(new Option('--udp <kind>', 'sockets').choices(['auto', 'batched', 'dgram']).default('auto'))
     .addOption(new Option('--keys', 'encrypt all traffic').conflicts('simulate'))
+    .option('--zones <number>', 'divide the nodes among this many zones (default: no zones)', integer(1, ZONES_MAX))
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 64))
     .option('--shards <number>', 'the same as --threads', integer(1, 64))
     .addOption(
@@ -110,12 +114,13 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const { bold, dim, red, yellow } = terminal.color;
   const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
+  const { zones = 0 } = options;
   let scenario: Scenario;
   let backend: Backend;
   try {
     backend = chooseBackend(options.backend);
     scenario = chosen(options);
-    checkMemory(options.nodes);
+    checkMemory(options.nodes, process.platform, zones > 0);
   } catch (error) {
     if (!(error instanceof HearsayError)) throw error;
     process.stderr.write(`hearsay: ${error.message}\n`);
@@ -123,10 +128,11 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   }
   const signal = interruptSignal();
   terminal.line(
-    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}${options.keys ? ', encrypted' : ''}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
+    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes${zones > 0 ? ` in ${many(zones, 'zone')}` : ''}, profile ${options.profile}${options.keys ? ', encrypted' : ''}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
   );
   terminal.line(dim(`  backend ${backend.name === 'native' ? 'native' : `TypeScript: ${backend.reason}`}`));
-  terminal.line(dim(`  about ${(estimateBytes(options.nodes) / 2 ** 30).toFixed(1)} GiB of memory`));
+  terminal.line(dim(`  about ${(estimateBytes(options.nodes, zones > 0) / 2 ** 30).toFixed(1)} GiB of memory`));
+  const progress = new LoadTestProgress(terminal, options.nodes);
   let report: LoadTestReport;
   try {
     const run = options.simulate ? simulateLoadTest : runLoadTest;
@@ -138,6 +144,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
       backend: options.backend,
       udp: options.udp,
       keys: options.keys === true,
+      zones,
       scenario,
       start: options.start,
       durationMs: options.duration * 1000,
@@ -145,7 +152,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
       rehearse: options.rehearsal,
       seed: options.seed,
       signal,
-      progress: (moment) => terminal.live(liveLine(terminal, options.nodes, moment)),
+      progress: (moment) => progress.show(moment),
     });
   } catch (error) {
     terminal.clearLive();
@@ -196,17 +203,6 @@ function chosen({ kill, loss, scenario, nodes }: LoadTestCommandOptions): Scenar
     };
   }
   return scenarioOf(scenario);
-}
-
-function liveLine(terminal: Terminal, nodes: number, moment: Progress): string {
-  const { phase, ms, view, live, packetsPerSecond, verdicts, verdictsExpected } = moment;
-  const done = verdictsExpected > 0 ? verdicts / verdictsExpected : view.mean / Math.max(1, nodes);
-  const rate = `${Math.round(packetsPerSecond / 1000)}k packets/s`;
-  const what =
-    verdictsExpected > 0
-      ? `${verdicts.toLocaleString('en-US')} dead declarations`
-      : `${Math.round(view.mean).toLocaleString('en-US')} of ${live.toLocaleString('en-US')} seen`;
-  return `  ${terminal.bar(done, 24)} ${phase}  ${seconds(ms)}  ${what}  ${rate}`;
 }
 
 /** One line for each entry of `times`. */

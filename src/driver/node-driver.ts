@@ -1,6 +1,7 @@
 import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { HeartbeatBoard } from '../transport/heartbeat-board.ts';
+import { HeartbeatBoard, ONE_ROW } from '../transport/heartbeat-board.ts';
+import { tendByTimer } from '../transport/heartbeat-timer.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { LINK } from '../wire/link.ts';
@@ -12,7 +13,6 @@ import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { OpenedStream } from './opened-stream.ts';
 import { STREAM_BYTES_MAX } from './stream-budget.ts';
-import { TendedBoard } from './tended-board.ts';
 import type { NodeWorld } from './world.ts';
 
 /**
@@ -34,7 +34,9 @@ export class NodeDriver {
   /** Set it where the end of a process closes its connections. */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
-  readonly #tended: TendedBoard | undefined;
+  /** Only for a node whose sockets handle no heartbeats: in the simulator, and with a program's own transport. */
+  readonly #board: HeartbeatBoard | undefined;
+  readonly #stopHeartbeats: (() => void) | undefined;
   /** The time of the last wakeAt() call. */
   #dueMs: number | undefined;
   #isStopped = false;
@@ -45,9 +47,15 @@ export class NodeDriver {
     this.#world = world;
     this.#streamBytesMax = streamBytesMax;
     if (engine.config.heartbeats !== undefined || engine.config.ringIntervalMs === 0) return;
-    const tended = new TendedBoard(world, () => this.onAlarm(tended.board));
-    this.#tended = tended;
-    engine.useKeeper(tended.board.keeper(0));
+    const board = new HeartbeatBoard(ONE_ROW);
+    const send = (_: number, to: Address, packet: Uint8Array): void => {
+      world.send(to, packet);
+      world.flush();
+    };
+    const heartbeats = { board, now: () => world.now(), alarm: () => this.onAlarm(board) };
+    this.#board = board;
+    this.#stopHeartbeats = tendByTimer(heartbeats, send, (ms, run) => world.after(ms, run));
+    engine.useKeeper(board.keeper(0));
   }
 
   /** A board with one row has missed a heartbeat, or was tended late. */
@@ -91,7 +99,7 @@ export class NodeDriver {
   addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;
     if (content) this.engine.addOpenedPacket(nowMs, from, bytes, content);
-    else if (!this.#tended?.board.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
+    else if (!this.#board?.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
   }
 
   /** Handles the datagrams from addPacket(). */
@@ -154,7 +162,7 @@ export class NodeDriver {
     this.#openLayerLinks?.stop();
     this.#leases?.stop();
     this.#watch?.stop();
-    this.#tended?.stop();
+    this.#stopHeartbeats?.();
   }
 
   #followWatchTarget(): void {

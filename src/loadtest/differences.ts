@@ -1,12 +1,17 @@
 import type { LoadTestReport } from './report.ts';
 
 /** How the nodes of a run on sockets differ from a Cluster. docs/internals/loadtest.md gives the reasons. */
-export function differencesOf(run: Pick<LoadTestReport, 'packets' | 'start'>, wasRehearsed: boolean): string[] {
+export function differencesOf(
+  run: Pick<LoadTestReport, 'packets' | 'start'>,
+  wasRehearsed: boolean,
+  hasZones = false,
+): string[] {
   const isBatched = run.packets === 'batched';
   return [
     'threads: nodes share them, with codec, names and TCP listener; there is no application thread',
     isBatched && 'sockets: one UDP socket per thread',
     'layers: only broadcast',
+    hasZones && 'zones: their layer runs too, and the links between them have no latency',
     'crashes: no watch connections, so every failure is silent',
     'pauses: not announced',
     'rejoining: failed members are sought once per interval, without quick rounds and return notices',

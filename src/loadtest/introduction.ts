@@ -1,13 +1,13 @@
-import { broadcast } from '../layers/broadcast/index.ts';
 import { abilitiesOf, flagsOf } from '../protocol/base/self.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { EXT, START_BIT } from '../wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../wire/messages.ts';
 import { addressOf, nameOf } from './addresses.ts';
+import { metaOfNode } from './zones.ts';
 
 /** Maximum number of bytes of one node state. */
-const STATE_BYTES = 160;
+const STATE_BYTES = 192;
 
 /**
  * A push/pull message that lists all nodes of a load test as alive, each with this version, extension
@@ -17,6 +17,7 @@ export function introduction(
   nodes: number,
   ports: readonly number[],
   { vsn, ext, layers }: { readonly vsn: Uint8Array; readonly ext: number; readonly layers: number },
+  zones = 0,
 ): Uint8Array {
   const message = new Uint8Array(64 + nodes * STATE_BYTES);
   let at = encodePushPullHeader(message, 0, { join: false, nodes, userStateLength: 0 });
@@ -27,7 +28,7 @@ export function introduction(
       ext,
       incarnation: 1,
       layers,
-      meta: null,
+      meta: metaOfNode(index, zones) ?? null,
       name: bytesOf(nameOf(index)),
       port,
       state: 0,
@@ -43,6 +44,6 @@ export function stateOf(engine: GossipEngine): Parameters<typeof introduction>[2
   return {
     vsn: Uint8Array.from(self.vsn),
     ext: flagsOf(config) | (1 << EXT.sequenceShift),
-    layers: (1 << broadcast.id) | (abilitiesOf(config) & ~START_BIT),
+    layers: config.layers.reduce((bits, { kind }) => bits | (1 << kind.id), abilitiesOf(config) & ~START_BIT),
   };
 }

@@ -6,6 +6,7 @@ import { acquaintLike } from '../kernels/arenas/acquaint.ts';
 import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import { broadcast } from '../layers/broadcast/index.ts';
+import { zones as zoneLayer } from '../layers/zones/index.ts';
 import { type EngineConfig, PROFILES } from '../protocol/base/config.ts';
 import { sealOptionsOf } from '../protocol/base/derived.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
@@ -35,6 +36,7 @@ import { ThreadProgress } from './thread-progress.ts';
 import { PASS_PACKETS, ThreadSockets } from './thread-sockets.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
+import { metaOfNode } from './zones.ts';
 
 /** Some nodes of a load test on one thread. Each has the engine and driver of production, and all share a clock. */
 export class LoadThread {
@@ -166,14 +168,16 @@ export class LoadThread {
     seed: number,
     shared: EngineKernels | undefined,
   ): { engine: GossipEngine; kernels: EngineKernels } {
-    const { nodes, profile, tuning } = this.#input;
+    const { nodes, profile, tuning, zones } = this.#input;
+    const meta = metaOfNode(index, zones);
     const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
     const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
     const config: EngineConfig = PROFILES[profile]({
       // No compression: one listener serves all streams of a thread. Compressing the states of thousands of nodes on
       // two processors would take most of the time.
       compression: false,
-      layers: [{ kind: broadcast }],
+      layers: [{ kind: broadcast }, ...(meta ? [{ kind: zoneLayer }] : [])],
+      ...(meta && { meta }),
       sharesProcess: true,
       // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
       // in the names that they share.
@@ -200,8 +204,8 @@ export class LoadThread {
   acquaint(): void {
     const [first, ...others] = this.#nodes;
     if (!first) return;
-    const { nodes } = this.#input;
-    const message = introduction(nodes, this.#ports, stateOf(first.engine));
+    const { nodes, zones } = this.#input;
+    const message = introduction(nodes, this.#ports, stateOf(first.engine), zones);
     let nowMs = this.#now();
     first.engine.handleStream(nowMs, first.engine.config.address, message);
     // A large state is merged in several turns.

@@ -32,6 +32,8 @@ export interface LoadTestOptions {
   readonly rehearse?: boolean;
   /** Encrypt all traffic. Default no. */
   readonly keys?: boolean;
+  /** The number of zones. Default 0: the nodes have none. */
+  readonly zones?: number;
   /** Default 30,000, as in a Cluster. */
   readonly rejoinIntervalMs?: number;
   readonly seed: number;
@@ -42,6 +44,8 @@ export interface LoadTestOptions {
 /** Reported about once a second. */
 export interface Progress {
   readonly phase: string;
+  /** False before the scenario has begun. */
+  readonly isMeasured: boolean;
   readonly ms: number;
   readonly view: { readonly min: number; readonly mean: number; readonly max: number };
   readonly live: number;
@@ -56,6 +60,7 @@ export interface Progress {
  * the rest.
  */
 const BYTES_PER_ROW = 52;
+const ZONE_BYTES_PER_ROW = 7;
 const BYTES_PER_NODE = 40_000;
 const SAMPLE_MS = 1000;
 const RESET_MS = 250;
@@ -79,8 +84,8 @@ const REHEARSAL_MS_MAX = 30_000;
 const BACKLOG_MS_MAX = 60_000;
 
 /** Approximate memory for this many nodes, bytes. */
-export function estimateBytes(nodes: number): number {
-  return nodes * nodes * BYTES_PER_ROW + nodes * BYTES_PER_NODE + 150 * 2 ** 20;
+export function estimateBytes(nodes: number, hasZones = false): number {
+  return nodes * nodes * (BYTES_PER_ROW + (hasZones ? ZONE_BYTES_PER_ROW : 0)) + nodes * BYTES_PER_NODE + 150 * 2 ** 20;
 }
 
 export function scenarioOf(name: string): Scenario {
@@ -95,13 +100,15 @@ export function scenarioOf(name: string): Scenario {
 }
 
 /** Throws ERR_ARGUMENT_INVALID with the estimate when this machine does not have enough memory. */
-export function checkMemory(nodes: number, platform = process.platform): void {
+export function checkMemory(nodes: number, platform = process.platform, hasZones = false): void {
   // macOS keeps hardly any page free, and does not report those that it could reclaim.
   const available = platform === 'darwin' ? DARWIN_SHARE * totalmem() : freemem();
-  const needed = estimateBytes(nodes);
+  const needed = estimateBytes(nodes, hasZones);
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
   if (needed > available) {
-    const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (BYTES_PER_ROW + 4)));
+    const fits = Math.floor(
+      Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (BYTES_PER_ROW + ZONE_BYTES_PER_ROW + 4)),
+    );
     throw new HearsayError(
       'ERR_ARGUMENT_INVALID',
       `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free here; about ${fits} would fit`,
@@ -187,7 +194,7 @@ class LoadFleet implements Stage {
       trace: this.#trace,
       ...processFacts(this.#cpu, measuredMs),
     });
-    return { ...report, differences: differencesOf(report, this.#rehearses) };
+    return { ...report, differences: differencesOf(report, this.#rehearses, Boolean(this.#options.zones)) };
   }
 
   get #rehearses(): boolean {
@@ -326,7 +333,7 @@ class LoadFleet implements Stage {
   }
 
   async #start(): Promise<void> {
-    const { threads, profile, tuning, backend, udp, seed } = this.#options;
+    const { threads, profile, tuning, backend, udp, seed, zones = 0 } = this.#options;
     const nodes = this.#killedNodes.live;
     const hasOneAddress = await hasOneLoopbackAddress();
     const key = this.#options.keys ? crypto.getRandomValues(new Uint8Array(32)) : undefined;
@@ -340,6 +347,7 @@ class LoadFleet implements Stage {
         index,
         threads,
         nodes,
+        zones,
         profile,
         tuning,
         backend,
@@ -435,6 +443,7 @@ class LoadFleet implements Stage {
     this.#trace.push([Math.round(ms), view.min, view.mean, view.max, Math.round(packetsPerSecond)]);
     this.#options.progress({
       phase: this.#phase,
+      isMeasured: this.#phase === this.#options.scenario.name,
       ms,
       view,
       live: this.#killedNodes.live,

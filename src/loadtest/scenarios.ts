@@ -40,7 +40,8 @@ export interface Scenario {
 }
 
 const REHEARSAL_BROADCASTS = 3;
-const DECLARATIONS_MS = 60_000;
+/** How long a scenario waits for the dead declarations of a kill. */
+export const DECLARATIONS_MS = 60_000;
 const VIEWS_MS = 120_000;
 export const JOIN_MS = 600_000;
 

@@ -14,6 +14,7 @@ import { JOIN_MS, type Stage } from './scenarios.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample } from './types.ts';
 import { haveOneDigest, viewOfTable, viewSizes } from './view.ts';
+import { zoneOfNode } from './zones.ts';
 
 /** Virtual time advances in steps of this length, ms. So nobody waits much longer than necessary. */
 const STEP_MS = 50;
@@ -77,7 +78,7 @@ class SimulatedFleet implements Stage {
   async run(): Promise<LoadTestReport> {
     const { scenario, durationMs, settleMs, start, profile, seed } = this.#options;
     const began = process.cpuUsage();
-    this.#simulation.addNodes(this.nodes);
+    this.#addNodes();
     if (!scenario.startsAlone) {
       this.#phase = 'meeting';
       if (start === 'join') await this.joinAll(JOIN_MS);
@@ -203,6 +204,12 @@ class SimulatedFleet implements Stage {
     });
   }
 
+  #addNodes(): void {
+    const { zones = 0 } = this.#options;
+    if (zones === 0) this.#simulation.addNodes(this.nodes);
+    else for (let i = 0; i < this.nodes; i++) this.#simulation.addNode(nameOf(i), { zone: zoneOfNode(i, zones) });
+  }
+
   get #viewSizes(): Sample['view'] {
     return viewSizes(this.#simulation.up.map(({ kernels }) => viewOfTable(kernels)));
   }
@@ -232,6 +239,7 @@ class SimulatedFleet implements Stage {
     const { declarationCount, falsePositives } = this.#tally;
     this.#options.progress({
       phase: this.#phase,
+      isMeasured: this.#phase === this.#options.scenario.name,
       ms: nowMs,
       view,
       live: this.#killedNodes.live,

@@ -11,6 +11,8 @@ export interface ThreadInput {
   readonly index: number;
   readonly threads: number;
   readonly nodes: number;
+  /** 0: the nodes have no zone. */
+  readonly zones: number;
   readonly profile: ProfileName;
   readonly tuning: Partial<EngineConfig>;
   readonly backend: BackendName | undefined;

@@ -376,9 +376,9 @@ export class GossipEngine {
     return this.#parts.timers.urgentUntilMs;
   }
 
-  /** True when other members wait for us to pass on urgent updates (protocol §24.4). */
+  /** True when other members wait for us to pass on urgent updates: to a slice (protocol §24.4), or between zones. */
   get isLeader(): boolean {
-    return this.#parts.fast?.leaders.isLeader ?? false;
+    return this.#parts.fast?.leaders.isLeader === true || this.#parts.scope.isRelay;
   }
 
   /** The member to which the driver should keep a watch connection. The same object while that holds. */

@@ -51,6 +51,14 @@ describe('a load test', () => {
     },
   );
 
+  it.each([
+    ['on sockets', runLoadTest],
+    ['in the simulator', simulateLoadTest],
+  ])('every node learns of the deaths in all zones, %s', async (_, run) => {
+    const report = await test({ nodes: 120, zones: 3, tuning: { ringTimeoutMs: 500, fastSuspicionMs: 3000 } }, run);
+    expect(report).toMatchObject({ killed: 12, verdicts: 12 * 108, accused: 0, areAllAgreed: true });
+  });
+
   it('all nodes of a load test join through one seed and see each other', async () => {
     const report = await test({
       nodes: 24,

@@ -33,6 +33,10 @@ it.each(seedsTo(sweep(2, 10)))('a cluster agrees and is idle soon after an overl
   expect(runOverloadTrial(seed).problem).toBeUndefined();
 });
 
+it.each([98, 479])('the pauses that killed members had announced are awaited once (seed %i)', (seed) => {
+  expect(runOverloadTrial(seed).problem).toBeUndefined();
+});
+
 it('a mass failure does not keep a CPU busy that has little to spare', SWEEP, () => {
   const members = sweep(150, 300);
   const { sim, cpu, load } = sharing(members);

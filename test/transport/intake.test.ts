@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
+import { zones } from '../../src/layers/zones/index.ts';
 import { PROFILES } from '../../src/protocol/base/config.ts';
 import { sealOptionsOf } from '../../src/protocol/base/derived.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
@@ -18,25 +19,33 @@ import { encodeDigests } from '../../src/wire/digests.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodePing, pingSource } from '../../src/wire/messages.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
+import { encodeTags } from '../../src/wire/tags.ts';
+import { zoneTags } from '../../src/wire/zone.ts';
 import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
 const SELF = { ip: LOCALHOST, port: 1 };
 const FAST = { ext: EXT.present | EXT.fast, layers: REPAIR_BIT };
+/** Of it and the engine under test, it is the slice leader. */
+const PEER = 'other';
 const KEY = new Uint8Array(32).fill(1);
 const NO_KEY = new Uint8Array(0);
 const until = (check) => vi.waitFor(check, { interval: 1, timeout: 30_000 });
 const member = (i, fields = {}) => aliveBytes(`m${i}`, LOCALHOST, { ...FAST, port: 100 + i, ...fields });
+const inZone = (zone, text = '') => ({
+  layers: REPAIR_BIT | (1 << zones.id),
+  meta: encodeTags({ ...zoneTags(zone, 1), text }),
+});
 
 /** An engine whose clock stands. What it sends is only noted. */
-function makeEngine(backendName, key, label) {
+function makeEngine(backendName, key, label, more) {
   const backend = chooseBackend(backendName);
   const kernels = backend.createEngineKernels({ rngSeed: 1 });
   const keyring = Keyring.create([], key).useCiphers(backend.createCipher);
   const board = new HeartbeatBoard(ONE_ROW);
   const settings = { name: 'self', address: SELF, keyring, label, nonces: systemNonces(), heartbeats: board.keeper(0) };
-  const engine = new GossipEngine(PROFILES.fast(settings), kernels);
+  const engine = new GossipEngine(PROFILES.fast({ ...settings, ...more }), kernels);
   const options = sealOptionsOf(engine.config, kernels);
   const seen = { events: [], answers: [] };
   const drain = () => {
@@ -48,8 +57,12 @@ function makeEngine(backendName, key, label) {
   return { engine, kernels, keyring, board, options, seal: new PacketSeal(options), seen, drain };
 }
 
-async function setUp(key, label, members) {
-  const [native, twin] = ['native', 'js'].map((backend) => makeEngine(backend, key, label));
+/** With zones, the members are in another one than the engines and their peer. */
+async function setUp(key, label, members, hasZones = false) {
+  const own = hasZones ? { layers: [{ kind: zones }], meta: inZone('here').meta } : {};
+  const [native, twin] = ['native', 'js'].map((backend) => makeEngine(backend, key, label, own));
+  // With a filter the table merges nothing by itself, so this engine applies its own rules to every update.
+  const filtering = makeEngine('js', key, label, { ...own, aliveFilter: () => true });
   const counts = { sent: 0, passedOn: 0 };
   const handlers = {
     packet: (from, bytes, _, content) => {
@@ -69,13 +82,10 @@ async function setUp(key, label, members) {
   onTestFinished(() => socket.close().then(() => void other.close()));
   other.on('message', (bytes) => native.seen.answers.push(bytes));
   const peer = { ip: LOCALHOST, port: other.address().port };
-  const all = Array.from({ length: members }, (_, i) => member(i));
-  for (const { engine, kernels, seal, drain, seen } of [native, twin]) {
-    engine.handlePacket(
-      0,
-      SELF,
-      seal.seal(compound(aliveBytes('peer', LOCALHOST, { ...FAST, port: peer.port }), ...all), true),
-    );
+  const all = Array.from({ length: members }, (_, i) => member(i, hasZones ? inZone('there') : {}));
+  const leader = aliveBytes(PEER, LOCALHOST, { ...FAST, ...(hasZones && inZone('here')), port: peer.port });
+  for (const { engine, kernels, seal, drain, seen } of [native, twin, filtering]) {
+    engine.handlePacket(0, SELF, seal.seal(compound(leader, ...all), true));
     engine.tableWritten(0);
     // While updates wait for gossip, the engine answers pings itself.
     for (let nameId = 1; nameId <= members + 2; nameId++) kernels.queue.invalidate(nameId);
@@ -84,8 +94,10 @@ async function setUp(key, label, members) {
   }
   const send = async (datagram) => {
     other.send(datagram, port, '127.0.0.1');
-    twin.engine.handlePacket(0, peer, datagram);
-    twin.drain();
+    for (const { engine, drain } of [twin, filtering]) {
+      engine.handlePacket(0, peer, datagram);
+      drain();
+    }
     counts.sent++;
     await until(() => {
       expect(socket.stats.packetsReceived).toBe(counts.sent);
@@ -94,10 +106,10 @@ async function setUp(key, label, members) {
   };
   const ping = (seqNo, digests) => {
     const out = new Uint8Array(256);
-    const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf('peer') });
+    const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf(PEER) });
     return out.slice(0, encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source, digests));
   };
-  return { native, twin, counts, send, ping };
+  return { native, twin, filtering, counts, send, ping };
 }
 
 const rejectedBy = ({ engine }) => Object.values(engine.stats.rejected).reduce((sum, count) => sum + count);
@@ -111,27 +123,32 @@ const stateOf = ({ engine, seal, seen }) => ({
 
 describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
   it.each([
-    ['a key and a label', KEY, 'blue'],
-    ['a key', KEY, ''],
-    ['a label', NO_KEY, 'blue'],
-    ['neither', NO_KEY, ''],
-  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label) => {
-    const { native, twin, counts, send, ping } = await setUp(key, label, 12);
+    ['a key and a label', KEY, 'blue', false],
+    ['a key', KEY, '', false],
+    ['a label', NO_KEY, 'blue', false],
+    ['neither', NO_KEY, '', false],
+    ['a key and zones', KEY, '', true],
+  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label, hasZones) => {
+    const { native, twin, filtering, counts, send, ping } = await setUp(key, label, 12, hasZones);
     const prng = new Prng(key.length + label.length);
     let last = twin.seal.seal(ping(1), false);
     for (let step = 0; step < 250; step++) {
       const i = prng.below(14);
       const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
-      const own = aliveBytes('peer', LOCALHOST, {
+      const own = aliveBytes(PEER, LOCALHOST, {
         ...FAST,
-        port: twin.engine.member('peer').address.port,
+        port: twin.engine.member(PEER).address.port,
         incarnation: 0,
       });
+      const text = 'x'.repeat(step);
       const message = [
         ping(prng.next() >>> prng.below(32) || 1),
-        deadBytes(`m${i}`, incarnation, 'peer', EVIDENCE.confirmed),
-        compound(own, member(i, { incarnation: incarnation + 1, meta: bytesOf('x'.repeat(step)) })),
-        prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, 'peer') : deadBytes(`m${i}`, incarnation, 'peer'),
+        deadBytes(`m${i}`, incarnation, PEER, EVIDENCE.confirmed),
+        compound(
+          own,
+          member(i, { incarnation: incarnation + 1, ...(hasZones ? inZone('there', text) : { meta: bytesOf(text) }) }),
+        ),
+        prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, PEER) : deadBytes(`m${i}`, incarnation, PEER),
       ][prng.below(prng.below(4) === 0 ? 4 : 3)];
       const datagram = twin.seal.seal(message, message[0] !== MESSAGE.ping).slice();
       const harm = prng.below(12);
@@ -140,6 +157,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
       await send(last);
     }
     expect(stateOf(native)).toEqual(stateOf(twin));
+    expect([native.engine.members(), native.seen.events]).toEqual([filtering.engine.members(), filtering.seen.events]);
     expect(rejectedBy(twin)).toBeGreaterThan(10);
     expect(counts.sent - counts.passedOn).toBeGreaterThan(60);
   });
@@ -185,8 +203,8 @@ it.runIf(nativeUdp())('the engine does not decrypt again what the socket passes 
   const { native, twin, send } = await setUp(KEY, 'label', 3);
   const open = vi.spyOn(PacketSeal.prototype, 'open');
   for (const text of ['one', 'two', 'two']) await send(twin.seal.seal(userBytes(text), true));
-  // Those of the twin.
-  expect(open).toHaveBeenCalledTimes(3);
+  // Those of the two engines that have no socket.
+  expect(open).toHaveBeenCalledTimes(2 * 3);
   expect(native.engine.stats.userMessagesReceived).toBe(3);
   expect(stateOf(native)).toEqual(stateOf(twin));
 });

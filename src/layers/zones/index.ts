@@ -68,7 +68,8 @@ class ZoneWatch implements Layer {
   #round = 0;
   readonly #inquiry = new LinkInquiry();
   #hasAsked = false;
-  dueMs: number;
+  /** undefined while we are no relay, and have neither a link nor an inquiry to look after. */
+  dueMs: number | undefined;
 
   constructor(port: LayerPort) {
     this.#port = port;
@@ -78,11 +79,16 @@ class ZoneWatch implements Layer {
 
   tick(nowMs: number): void {
     // After a late timer, packets of other members are lost or still in our socket, so their silence is not evidence.
-    if (nowMs - this.dueMs > LATE_MS) for (const link of this.#links.values()) link.onConfirmed(nowMs);
+    if (nowMs - (this.dueMs ?? nowMs) > LATE_MS) for (const link of this.#links.values()) link.onConfirmed(nowMs);
     this.dueMs = nowMs + HEARTBEAT_MS;
     this.#round++;
     this.#inquiry.giveUp(nowMs - HEARTBEAT_MS);
     const { own } = this.#zones;
+    const rank = this.#rank;
+    if (rank < 0 && this.#hasAsked && this.#links.size === 0 && !this.#inquiry.isOpen) {
+      this.dueMs = undefined;
+      return;
+    }
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#links) {
       // A lost zone is kept so that the program learns of its return, but only within a limit, because zones can be
@@ -92,7 +98,6 @@ class ZoneWatch implements Layer {
       this.#links.delete(zone);
       this.#zones.lost.delete(zone);
     }
-    const rank = this.#rank;
     if (rank >= 0 && !this.#wasRelay) {
       // A new relay has heard from nobody yet, and the one before may have died with unsent updates.
       for (const zone of [own, ...others]) {
@@ -153,6 +158,7 @@ class ZoneWatch implements Layer {
 
   #inquire(nowMs: number, notify: (reports: LinkReports['reports']) => void): void {
     this.#hasAsked = true;
+    this.dueMs ??= nowMs + HEARTBEAT_MS;
     const relays = this.#zones.relays(this.#zones.own).filter((relay) => relay !== this.#port.self);
     const own = this.#rank >= 0 ? this.#reports(nowMs) : undefined;
     for (const relay of this.#inquiry.start(nowMs, relays, own, notify))
@@ -251,6 +257,7 @@ class ZoneWatch implements Layer {
     if (link === undefined) {
       link = new ZoneLink(nowMs);
       this.#links.set(zone, link);
+      this.dueMs ??= nowMs + HEARTBEAT_MS;
     }
     return link;
   }

@@ -15,6 +15,10 @@ export class LinkInquiry {
   #last: Reports = new Map();
   #startMs = 0;
 
+  get isOpen(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Returns the relays that must be asked now. `own` is our own answer if we are a relay. */
   start(
     nowMs: number,
@@ -39,7 +43,7 @@ export class LinkInquiry {
 
   /** Does not wait any longer for relays that were asked before this time. They may have died. */
   giveUp(beforeMs: number): void {
-    if (this.#waiting.length > 0 && this.#startMs <= beforeMs) this.#end();
+    if (this.isOpen && this.#startMs <= beforeMs) this.#end();
   }
 
   #end(): void {

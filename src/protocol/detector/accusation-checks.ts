@@ -58,10 +58,13 @@ export class AccusationChecks {
 
   /** How long a member has to answer, ms. */
   durationMs(slot: number, isCredible = false): number {
-    const { config, scope, timers } = this.#context;
+    const { config, farthest, scope, timers } = this.#context;
     const policy = scope.has(slot) ? policyOf(this.#context, slot) : SWIM;
-    const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, timers.nowMs - this.silenceMs, isCredible);
-    return checkMs + allowanceMs(this.#context, slot);
+    const sinceSilenceMs = timers.nowMs - this.silenceMs;
+    const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
+    const extraMs = allowanceMs(this.#context, slot);
+    // In a mass failure each hop of a declaration checks it. Its accuser has already waited for announced pauses.
+    return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
 
   /**

@@ -141,7 +141,7 @@ export class Profiles {
 }
 
 /** V8 turns an array into a slow table when an index is far behind its end, but not when its length grows. */
-function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
+export function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
   if (id > known.length) known.length = id;
   known[id] = value;
 }

@@ -1,34 +1,26 @@
 import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import type { Prng } from '../../util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import { zoneOf } from '../../wire/zone.ts';
 import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
 import { setPickedSlot } from '../table/table-fields.ts';
 import type { TableView } from '../table/table-view.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
+import { ProfileZones } from './profile-zones.ts';
 
 /** So many members of each zone pass on updates to the other zones. */
 export const RELAYS = 3;
 
-/** The members of one zone. */
+/** What a slot has instead of a zone's id. */
+const FREE = 0;
+const NO_ZONE = 1;
+
 interface Zone {
+  readonly id: number;
   readonly name: string;
-  /** Slots of its members, of any status. */
-  readonly slots: Set<number>;
+  /** Its members, of any status. */
+  size: number;
   /** The oldest living members, the oldest first; undefined until they are needed. */
   relays: readonly number[] | undefined;
-}
-
-/** What we last read about the member in a slot. */
-interface Place {
-  readonly generation: number;
-  /** Ids of profiles are reused, but a member changes its profile at most once per incarnation. */
-  readonly incarnation: number;
-  readonly profileId: number;
-  /** undefined for a member without a zone. */
-  readonly zone: Zone | undefined;
-  /** When the member's process started, in s since 1970. */
-  readonly startedS: number;
 }
 
 /**
@@ -44,12 +36,14 @@ export class Zones implements ZoneScope {
   readonly #prng: Prng;
   /** The bit of the layer that all members with a zone have. */
   readonly #layerBit: number;
+  readonly #profileZones: ProfileZones;
   readonly #zones = new Map<string, Zone>();
-  /** By slot. */
-  readonly #places: (Place | undefined)[] = [];
-  /** Slots in our scope, in any order, and the index of each. */
-  readonly #near: number[] = [];
-  readonly #nearAt: (number | undefined)[] = [];
+  readonly #byId: (Zone | undefined)[] = [undefined, undefined];
+  /** The id of each slot's zone. No object is kept per member, because one thread may run thousands of engines. */
+  #idAt: Int32Array = new Int32Array(0);
+  /** The first `#nearCount` entries are the slots in our scope, in any order. */
+  #near: Int32Array = new Int32Array(0);
+  #nearCount = 0;
   #own: Zone | undefined;
 
   constructor(kernels: EngineKernels, members: TableView, unverified: UnverifiedMembers, prng: Prng, layerId: number) {
@@ -58,6 +52,7 @@ export class Zones implements ZoneScope {
     this.#unverified = unverified;
     this.#prng = prng;
     this.#layerBit = 1 << layerId;
+    this.#profileZones = ProfileZones.of(kernels.profiles);
   }
 
   get own(): string {
@@ -65,22 +60,24 @@ export class Zones implements ZoneScope {
   }
 
   get memberCount(): number {
-    return Math.min(this.#near.length, this.#unverified.memberCount);
+    return Math.min(this.#nearCount, this.#unverified.memberCount);
   }
 
   get aliveCount(): number {
     let count = 0;
-    for (const slot of this.#near) if (this.#members.status(slot) === STATUS.alive) count++;
+    for (let i = 0; i < this.#nearCount; i++)
+      if (this.#members.status(this.#near[i] as number) === STATUS.alive) count++;
     return count;
   }
 
   has(slot: number): boolean {
-    return this.#nearAt[slot] !== undefined;
+    const id = this.#idAt[slot] ?? FREE;
+    return id !== FREE && (id === NO_ZONE || this.#own === undefined || id === this.#own.id);
   }
 
   /** Members without a zone may be anywhere. */
   isNear(slot: number): boolean {
-    return this.#own === undefined || this.#places[slot]?.zone === this.#own;
+    return this.#own === undefined || this.#idAt[slot] === this.#own.id;
   }
 
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number {
@@ -89,8 +86,8 @@ export class Zones implements ZoneScope {
     const others: number[] = [];
     let found = 0;
     // Shuffles the list, until there are enough.
-    for (let i = 0; i < near.length && found < count; i++) {
-      this.#swap(i, i + this.#prng.below(near.length - i));
+    for (let i = 0; i < this.#nearCount && found < count; i++) {
+      this.#swap(i, i + this.#prng.below(this.#nearCount - i));
       const slot = near[i] as number;
       if (slot === exceptSlot || !this.#qualifies(nowMs, slot, mask, deadForMs)) continue;
       if ((mask & PICK.heardFirst) !== 0 && this.#unverified.isUnverified(slot)) others.push(slot);
@@ -105,13 +102,13 @@ export class Zones implements ZoneScope {
    * Members without a zone may be far away, so their accusations do not count.
    */
   believes(kind: number, subject: number, accuser: number): boolean {
-    const zone = this.#places[subject]?.zone;
+    const zone = this.#zoneIn(subject);
     if (zone === undefined || this.#own === undefined || subject === accuser) return true;
     // We refute it.
     if (subject === this.#members.selfSlot) return true;
     if (kind === MESSAGE.suspect && zone !== this.#own) return false;
-    const place = this.#places[accuser];
-    return place === undefined || (place.zone !== undefined && (zone !== this.#own || place.zone === this.#own));
+    const id = this.#idAt[accuser] ?? FREE;
+    return id === FREE || (id !== NO_ZONE && (zone !== this.#own || id === zone.id));
   }
 
   get isRelay(): boolean {
@@ -129,11 +126,14 @@ export class Zones implements ZoneScope {
   }
 
   slotsOf(name: string): readonly number[] {
-    return [...(this.#zones.get(name)?.slots ?? [])];
+    const id = this.#zones.get(name)?.id;
+    const slots: number[] = [];
+    for (let slot = 0; slot < this.#idAt.length; slot++) if (this.#idAt[slot] === id) slots.push(slot);
+    return slots;
   }
 
   zoneAt(slot: number): string {
-    return this.#places[slot]?.zone?.name ?? '';
+    return this.#zoneIn(slot)?.name ?? '';
   }
 
   relays(name: string): readonly number[] {
@@ -146,92 +146,96 @@ export class Zones implements ZoneScope {
   }
 
   onMemberChange(slot: number): void {
-    const known = this.#places[slot];
-    const generation = this.#members.generation(slot);
-    const isSame = known?.generation === generation && known.incarnation === this.#members.incarnation(slot);
-    if (isSame && known.profileId === this.#members.profileId(slot)) {
-      this.#updateRelays(known.zone, slot);
-      return;
+    const id = this.#readId(slot);
+    if (id !== (this.#idAt[slot] ?? FREE)) {
+      this.#remove(slot);
+      this.#add(slot, id);
     }
-    if (known !== undefined) this.#remove(slot, known);
-    if (generation !== 0) this.#add(slot);
-    if (this.#members.selfSlot === slot && this.#places[slot]?.zone !== this.#own) this.reset();
+    this.#noteMember(slot);
+    if (this.#members.selfSlot === slot && this.#byId[id] !== this.#own) this.reset();
   }
 
   reset(): void {
     const { slotsEnd, selfSlot } = this.#members;
     this.#zones.clear();
-    this.#places.length = 0;
-    this.#near.length = 0;
-    this.#nearAt.length = 0;
-    this.#own = undefined;
+    this.#byId.length = NO_ZONE + 1;
+    this.#idAt = new Int32Array(slotsEnd);
+    this.#nearCount = 0;
     // Our own zone first, because it decides who is in our scope.
-    if (selfSlot >= 0) this.#own = this.#read(selfSlot).zone;
-    for (let slot = 0; slot < slotsEnd; slot++) if (this.#members.isUsed(slot)) this.#add(slot);
-  }
-
-  #add(slot: number): void {
-    const place = this.#read(slot);
-    const { zone } = place;
-    this.#places[slot] = place;
-    zone?.slots.add(slot);
-    this.#updateRelays(zone, slot);
-    if (zone === undefined || this.#own === undefined || zone === this.#own)
-      this.#nearAt[slot] = this.#near.push(slot) - 1;
-    else this.#unverified.vouchFor(slot);
-  }
-
-  #remove(slot: number, { zone }: Place): void {
-    if (zone !== undefined) {
-      zone.slots.delete(slot);
-      this.#updateRelays(zone, slot);
-      if (zone.slots.size === 0 && zone !== this.#own) this.#zones.delete(zone.name);
+    this.#own = selfSlot < 0 ? undefined : this.#byId[this.#readId(selfSlot)];
+    for (let slot = 0; slot < slotsEnd; slot++) {
+      this.#add(slot, this.#readId(slot));
+      this.#noteMember(slot);
     }
-    this.#places[slot] = undefined;
-    const at = this.#nearAt[slot];
-    if (at === undefined) return;
-    this.#swap(at, this.#near.length - 1);
-    this.#near.pop();
-    this.#nearAt[slot] = undefined;
   }
 
-  #read(slot: number): Place {
-    const generation = this.#members.generation(slot);
-    const incarnation = this.#members.incarnation(slot);
-    const profileId = this.#members.profileId(slot);
+  #zoneIn(slot: number): Zone | undefined {
+    return this.#byId[this.#idAt[slot] ?? FREE];
+  }
+
+  /** The id of the zone that the table has for a slot. Creates the zone if it is new. */
+  #readId(slot: number): number {
+    if (!this.#members.isUsed(slot)) return FREE;
     const hasLayer = (this.#members.layers(slot) & this.#layerBit) !== 0;
-    const found = hasLayer ? zoneOf(this.#members.meta(slot)) : undefined;
-    if (found === undefined) return { generation, incarnation, profileId, zone: undefined, startedS: 0 };
-    let zone = this.#zones.get(found.name);
-    if (zone === undefined) {
-      zone = { name: found.name, slots: new Set(), relays: undefined };
-      this.#zones.set(found.name, zone);
-    }
-    return { generation, incarnation, profileId, zone, startedS: found.startedS };
+    const name = hasLayer ? this.#profileZones.tagsOf(this.#members.profileId(slot))?.name : undefined;
+    if (name === undefined) return NO_ZONE;
+    const known = this.#zones.get(name);
+    if (known !== undefined) return known.id;
+    const unused = this.#byId.indexOf(undefined, NO_ZONE + 1);
+    const zone: Zone = { id: unused < 0 ? this.#byId.length : unused, name, size: 0, relays: undefined };
+    this.#byId[zone.id] = zone;
+    this.#zones.set(name, zone);
+    return zone.id;
   }
 
-  /** Forgets the relays of a zone if a change of this member can concern them. */
-  #updateRelays(zone: Zone | undefined, slot: number): void {
-    if (zone?.relays === undefined) return;
-    const { relays } = zone;
-    const last = relays.at(-1);
-    const isYounger = relays.length === RELAYS && last !== undefined && !this.#isOlder(slot, last);
-    if (!isYounger || relays.includes(slot)) zone.relays = undefined;
+  #add(slot: number, id: number): void {
+    this.#idAt = withRoomFor(this.#idAt, slot);
+    this.#idAt[slot] = id;
+    const zone = this.#byId[id];
+    if (zone !== undefined) zone.size++;
+    if (!this.has(slot)) return;
+    this.#near = withRoomFor(this.#near, this.#nearCount);
+    this.#near[this.#nearCount++] = slot;
+  }
+
+  #remove(slot: number): void {
+    if (this.has(slot)) this.#swap(this.#near.indexOf(slot), --this.#nearCount);
+    const zone = this.#zoneIn(slot);
+    if (zone === undefined) return;
+    if (zone.relays?.includes(slot)) zone.relays = undefined;
+    if (--zone.size > 0 || zone === this.#own) return;
+    this.#zones.delete(zone.name);
+    this.#byId[zone.id] = undefined;
+  }
+
+  /** Vouches for a member of another zone, and forgets the relays of its zone if its change can concern them. */
+  #noteMember(slot: number): void {
+    const zone = this.#zoneIn(slot);
+    if (zone === undefined) return;
+    if (!this.has(slot)) this.#unverified.vouchFor(slot);
+    if (zone.relays?.includes(slot) || (zone.relays && this.#rankAmong(zone.relays, slot) < RELAYS))
+      zone.relays = undefined;
   }
 
   #relaysOf(zone: Zone): readonly number[] {
     if (zone.relays === undefined) {
       const relays: number[] = [];
-      for (const slot of zone.slots) {
-        if (!this.#canRelay(slot)) continue;
-        const at = relays.findIndex((other) => this.#isOlder(slot, other));
-        if (at >= 0) relays.splice(at, 0, slot);
-        else if (relays.length < RELAYS) relays.push(slot);
+      for (const slot of this.slotsOf(zone.name)) {
+        const rank = this.#rankAmong(relays, slot);
+        if (rank < RELAYS) relays.splice(rank, 0, slot);
         if (relays.length > RELAYS) relays.pop();
       }
       zone.relays = relays;
     }
     return zone.relays;
+  }
+
+  /** The index that a member would get among these relays. RELAYS when it would be none. */
+  #rankAmong(relays: readonly number[], slot: number): number {
+    if (!this.#canRelay(slot)) return RELAYS;
+    let rank = relays.length;
+    while (rank > 0 && this.#isOlder(slot, relays[rank - 1] as number)) rank--;
+    return rank;
   }
 
   #canRelay(slot: number): boolean {
@@ -240,8 +244,12 @@ export class Zones implements ZoneScope {
   }
 
   #isOlder(slot: number, other: number): boolean {
-    const difference = (this.#places[slot] as Place).startedS - (this.#places[other] as Place).startedS;
+    const difference = this.#startedS(slot) - this.#startedS(other);
     return difference === 0 ? this.#members.ringPosition(slot) < this.#members.ringPosition(other) : difference < 0;
+  }
+
+  #startedS(slot: number): number {
+    return this.#profileZones.tagsOf(this.#members.profileId(slot))?.startedS ?? 0;
   }
 
   #qualifies(nowMs: number, slot: number, mask: number, deadForMs: number): boolean {
@@ -251,11 +259,16 @@ export class Zones implements ZoneScope {
   }
 
   #swap(i: number, j: number): void {
-    const a = this.#near[i] as number;
-    const b = this.#near[j] as number;
-    this.#near[i] = b;
-    this.#near[j] = a;
-    this.#nearAt[b] = i;
-    this.#nearAt[a] = j;
+    const slot = this.#near[i] as number;
+    this.#near[i] = this.#near[j] as number;
+    this.#near[j] = slot;
   }
+}
+
+/** The array, or a longer copy if it has no such index. */
+function withRoomFor(array: Int32Array, index: number): Int32Array {
+  if (index < array.length) return array;
+  const longer = new Int32Array(Math.max(16, 2 * index));
+  longer.set(array);
+  return longer;
 }

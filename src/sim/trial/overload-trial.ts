@@ -1,6 +1,7 @@
 import type { EngineStats } from '../../protocol/base/stats.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
+import { STATUS } from '../../wire/constants.ts';
 import type { Simulation } from '../simulation.ts';
 import type { CpuBudget } from '../time/shared-cpu.ts';
 import { play, type TrialOptions, type TrialReport } from './play.ts';
@@ -118,6 +119,8 @@ class OverloadTrial {
     if (!simulation.isConverged()) throw new Error(`agreement: none within ${RECOVERY_MS} ms after the overload`);
     const { packets } = this.#measure('afterwards', () => simulation.run(IDLE_MS));
     if (!simulation.isConverged()) throw new Error('agreement: it was lost again after the overload');
+    if (simulation.up.some(({ engine }) => engine.members().some(({ status }) => status === STATUS.suspect)))
+      throw new Error('agreement: a suspicion has outlasted the overload');
     if (packets > IDLE_PACKETS_MAX)
       throw new Error(
         `calm: ${packets.toFixed(1)} packets per member and second, expected at most ${IDLE_PACKETS_MAX}`,

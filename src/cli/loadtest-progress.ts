@@ -1,0 +1,70 @@
+import type { Progress } from '../loadtest/run.ts';
+import { DECLARATIONS_MS } from '../loadtest/scenarios.ts';
+import { seconds, type Terminal } from './output/terminal.ts';
+
+/** Time between two progress lines in a file or a pipe, and the window of the rate of dead declarations, ms. */
+const INTERVAL_MS = 5000;
+
+type Output = Pick<Terminal, 'bar' | 'color' | 'isLive' | 'line' | 'live'>;
+
+const number = (value: number): string => Math.round(value).toLocaleString('en-US');
+
+/** Shows how far a load test is, and warns as soon as the run is going to fail. */
+export class LoadTestProgress {
+  readonly #output: Output;
+  readonly #nodes: number;
+  /** The start of the current phase or interval. */
+  #mark: Progress | undefined;
+  /** When the last nodes were killed. */
+  #killedMs = 0;
+  #hasAccused = false;
+  #isBehind = false;
+
+  constructor(output: Output, nodes: number) {
+    this.#output = output;
+    this.#nodes = nodes;
+  }
+
+  show(now: Progress): void {
+    const mark = this.#mark;
+    const isNewPhase = mark?.phase !== now.phase || mark.verdictsExpected !== now.verdictsExpected;
+    if (isNewPhase) this.#killedMs = now.ms;
+    if (now.isMeasured) this.#checkAccused(now);
+    if (isNewPhase || now.ms - mark.ms >= INTERVAL_MS) {
+      this.#mark = now;
+      if (!this.#output.isLive) this.#output.line(`  ${this.#textOf(now)}`);
+      if (!isNewPhase && now.isMeasured) this.#checkRate(mark, now);
+    }
+    const done = now.verdictsExpected > 0 ? now.verdicts / now.verdictsExpected : now.view.mean / this.#nodes;
+    this.#output.live(`  ${this.#output.bar(done, 24)} ${this.#textOf(now)}`);
+  }
+
+  #checkAccused({ falsePositives, ms }: Progress): void {
+    if (falsePositives === 0 || this.#hasAccused) return;
+    this.#hasAccused = true;
+    this.#warn(`after ${seconds(ms)} a live node has been declared dead, so this run will exit with 1`);
+  }
+
+  /** Before the first declaration the detector's timers are still running, so the rate says nothing. */
+  #checkRate(before: Progress, now: Progress): void {
+    const missing = now.verdictsExpected - now.verdicts;
+    const perMs = (now.verdicts - before.verdicts) / (now.ms - before.ms);
+    const leftMs = this.#killedMs + DECLARATIONS_MS - now.ms;
+    if (this.#isBehind || before.verdicts === 0 || missing <= 0 || missing <= perMs * leftMs) return;
+    this.#isBehind = true;
+    this.#warn(
+      `at ${number(1000 * perMs)} dead declarations per second, the missing ${number(missing)} cannot arrive ` +
+        `within the limit of ${seconds(DECLARATIONS_MS)}; try fewer nodes, or --simulate`,
+    );
+  }
+
+  #warn(text: string): void {
+    this.#output.line(`  ${this.#output.color.yellow(text)}`);
+  }
+
+  #textOf({ phase, ms, view, live, packetsPerSecond, verdicts, verdictsExpected }: Progress): string {
+    const state =
+      verdictsExpected > 0 ? `${number(verdicts)} dead declarations` : `${number(view.mean)} of ${number(live)} seen`;
+    return `${phase}  ${seconds(ms)}  ${state}  ${Math.round(packetsPerSecond / 1000)}k packets/s`;
+  }
+}
