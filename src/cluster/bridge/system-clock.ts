@@ -13,14 +13,18 @@ export function outsideRequests<T>(step: () => T): T {
   return noRequest.runInAsyncScope(() => new AsyncResource('hearsay')).runInAsyncScope(step);
 }
 
-/** The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive. */
-export function systemClock(unref: boolean): Clock {
+/**
+ * The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive.
+ * A thread that runs no program has no requests, and saves the change of context.
+ */
+export function systemClock(unref: boolean, hasRequests = true): Clock {
+  const outside = hasRequests ? outsideRequests : <T>(step: () => T): T => step();
   return {
     now: () => performance.now(),
     wallMs: () => Date.now(),
-    soon: (run) => void outsideRequests(() => setImmediate(run)),
+    soon: (run) => void outside(() => setImmediate(run)),
     after: (ms, run) => {
-      const timer = outsideRequests(() => setTimeout(run, ms));
+      const timer = outside(() => setTimeout(run, ms));
       if (unref) timer.unref();
       return () => clearTimeout(timer);
     },

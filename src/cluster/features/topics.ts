@@ -1,4 +1,5 @@
-import { parseFrame } from '../../layers/topics/frame.ts';
+import { isFrame } from '../../layers/topics/frame.ts';
+import { textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
@@ -26,7 +27,11 @@ export type TopicListener = (message: TopicMessage) => void;
 
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
-  readonly #byTopic = new Map<string, Set<{ readonly listener: TopicListener }>>();
+  /** A list is replaced and never changed, because a listener may subscribe or unsubscribe while it is called. */
+  readonly #byTopic = new Map<string, readonly { readonly listener: TopicListener }[]>();
+  /** The last topic, and the bytes in front of its messages. Most messages of a burst have the same. */
+  #lastTopic = '';
+  #lastHead: Uint8Array = Uint8Array.of(0);
 
   /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID. */
   add(topic: string, listener: TopicListener): () => void {
@@ -34,18 +39,28 @@ export class Subscriptions {
     if (typeof listener !== 'function')
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const subscription = { listener };
-    const all = this.#byTopic.get(topic) ?? new Set();
-    this.#byTopic.set(topic, all.add(subscription));
+    this.#byTopic.set(topic, [...(this.#byTopic.get(topic) ?? []), subscription]);
     return () => {
-      if (all.delete(subscription) && all.size === 0) this.#byTopic.delete(topic);
+      const others = this.#byTopic.get(topic)?.filter((one) => one !== subscription) ?? [];
+      if (others.length > 0) this.#byTopic.set(topic, others);
+      else this.#byTopic.delete(topic);
     };
   }
 
   deliver(from: string, via: TopicMessage['via'], body: Uint8Array): void {
-    const frame = parseFrame(body);
-    if (frame === undefined) return;
-    const message: TopicMessage = { topic: frame.topic, from, data: frame.data, via };
-    // A copy, because a listener may subscribe or unsubscribe while it is called.
-    for (const { listener } of [...(this.#byTopic.get(frame.topic) ?? [])]) listener(message);
+    if (!isFrame(body)) return;
+    if (!hasHead(body, this.#lastHead)) {
+      this.#lastHead = body.slice(0, 1 + (body[0] as number));
+      this.#lastTopic = textOf(this.#lastHead.subarray(1));
+    }
+    const subscriptions = this.#byTopic.get(this.#lastTopic);
+    if (subscriptions === undefined) return;
+    const message: TopicMessage = { topic: this.#lastTopic, from, data: body.subarray(this.#lastHead.length), via };
+    for (const { listener } of subscriptions) listener(message);
   }
+}
+
+function hasHead(frame: Uint8Array, head: Uint8Array): boolean {
+  for (let i = 0; i < head.length; i++) if (frame[i] !== head[i]) return false;
+  return true;
 }

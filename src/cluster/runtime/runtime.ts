@@ -222,7 +222,7 @@ export class NodeRuntime {
     const { stallAfterMs } = this.#settings;
     if (stallAfterMs === 0) return undefined;
     const report = (isStalled: boolean) => this.#driver.turn((now) => this.#engine.setStalled(now, isStalled));
-    this.#stallWatch = new StallWatch(memory, stallAfterMs, systemClock(true), ask, report);
+    this.#stallWatch = new StallWatch(memory, stallAfterMs, systemClock(true, false), ask, report);
     return this.#stallWatch;
   }
 
@@ -306,7 +306,7 @@ export class NodeRuntime {
   #world(): NodeWorld {
     const { unref } = this.#settings;
     return {
-      ...systemClock(unref),
+      ...systemClock(unref, !this.#shared),
       now: () => performance.now() - this.#startedMs,
       jobs: this.#jobs,
       send: (to, bytes) => this.#transport.send(to, bytes),

@@ -1,7 +1,7 @@
 import type { LayerPort, MemberRef, Places } from '../../protocol/layer.ts';
 import { entriesOf, entryIdOf, SHORT_BATCH_BYTES_MAX } from '../../wire/batch.ts';
 import { isPlausible } from './combine.ts';
-import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf, siblings } from './interval.ts';
+import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf } from './interval.ts';
 import {
   AVOIDED_MAX,
   encodeMessage,
@@ -88,8 +88,8 @@ export class Forwarder {
   #message: TreeMessage;
   /** All members of our interval of this level have a task, or were sent the message. */
   #level = ALONE;
-  readonly #tasks: Task[] = [];
-  readonly #askers: Asker[] = [];
+  #tasks: Task[] = [];
+  #askers: Asker[] = [];
   /** Set when the message is a request. */
   readonly request: TreeRequest | undefined;
   /** The number by which our program knows the request. */
@@ -100,9 +100,8 @@ export class Forwarder {
   #hasAnswers = false;
   #slowUntilMs: number | undefined;
   #unfinished = 0;
-  /** Tasks without a result, and the sum of all results, by the level that was divided. */
-  readonly #open = new Uint32Array(ALONE + 1);
-  readonly #results: Tally[] = new Array(ALONE + 1).fill(NOBODY);
+  /** By the level that was divided: its tasks without a result, and the sum of its results. Most members divide none. */
+  readonly #divided: { open: number; sum: Tally }[] = [];
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -184,7 +183,7 @@ export class Forwarder {
       const [first, last] = rangeOf(places, intervalAt(this.#position, Math.min(from, LEVEL_MAX)));
       if (last - first < 2) break;
       if (from === LEVEL_MAX) added.push(...this.#singles(places, intervalAt(this.#position, from), from));
-      else for (const interval of siblings(this.#position, from)) added.push(...this.#tasksFor(places, interval, from));
+      else added.push(...this.#siblingTasks(places, from, first));
     }
     this.#add(nowMs, added);
     this.tick(nowMs);
@@ -233,6 +232,15 @@ export class Forwarder {
   /** True when nothing is left to be done. */
   get isOver(): boolean {
     return this.#own !== undefined && this.#unfinished === 0;
+  }
+
+  /**
+   * Frees all but the message and its result, once it is over. It is kept for seconds, and the garbage collector would
+   * have to move whatever it refers to. Late answers to streams are still measured.
+   */
+  shrink(): void {
+    this.#askers = this.#askers.filter(({ isReported }) => !isReported);
+    if (!this.isLong) this.#tasks = [];
   }
 
   /** How many members an honest report may count: lists differ a little. */
@@ -366,10 +374,11 @@ export class Forwarder {
     if (asked.isStreaming) return;
     const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
-    const message = { ...this.#message, level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
+    const message = this.#message;
+    const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
     // Short messages must not depend on TCP because they were sent in a batch.
     if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
-      port.send(to, encodeMessage(message), { isDense: true });
+      port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
       return;
     }
     asked.isStreaming = true;
@@ -379,7 +388,7 @@ export class Forwarder {
       // If its ack is lost, a request is cheaper than the message.
       if (problem === undefined) asked.isWorking = true;
     };
-    port.send(to, encodeMessage(message, NO_BYTES), { isReliable: true, isDense: true, tail: message.data, done });
+    port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
   }
 
   /**
@@ -465,10 +474,18 @@ export class Forwarder {
     return asked;
   }
 
-  #tasksFor(places: Places, interval: Interval, from: number): Task[] {
-    const [first, end] = rangeOf(places, interval);
-    if (end - first > 1) return [newTask(interval, from)];
-    return end > first ? [newTask(interval, from, places.member(first))] : [];
+  /** A task for each other part of our interval that has members. The interval's members begin at this index. */
+  #siblingTasks(places: Places, from: number, first: number): Task[] {
+    const tasks: Task[] = [];
+    const whole = intervalAt(this.#position, from);
+    for (let index = first; index < places.size && isInside(whole, places.position(index)); ) {
+      const interval = intervalAt(places.position(index), from + 1);
+      const [, end] = rangeOf(places, interval);
+      if (!isInside(interval, this.#position))
+        tasks.push(newTask(interval, from, end - index === 1 ? places.member(index) : undefined));
+      index = end;
+    }
+    return tasks;
   }
 
   /** A task for each member of an interval, except ourselves. */
@@ -488,7 +505,7 @@ export class Forwarder {
       this.#tasks.push(task);
       this.#unfinished++;
       task.isWrittenOff = isWrittenOff;
-      if (!isWrittenOff) this.#open[task.from] = (this.#open[task.from] as number) + 1;
+      if (!isWrittenOff) this.#dividedAt(task.from).open++;
       this.#plan(task, nowMs);
     }
     if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(task);
@@ -532,9 +549,15 @@ export class Forwarder {
   }
 
   #report({ from }: Task, tally: Tally): void {
-    this.#open[from] = (this.#open[from] as number) - 1;
-    if (tally !== NOBODY) this.#results[from] = sumOf([this.#results[from] as Tally, tally], this.request);
+    const divided = this.#dividedAt(from);
+    divided.open--;
+    if (tally !== NOBODY) divided.sum = sumOf([divided.sum, tally], this.request);
     for (const asker of this.#askers) this.#answer(asker);
+  }
+
+  #dividedAt(level: number): { open: number; sum: Tally } {
+    while (this.#divided.length <= level) this.#divided.push({ open: 0, sum: NOBODY });
+    return this.#divided[level] as { open: number; sum: Tally };
   }
 
   #answer(asker: Asker): void {
@@ -544,11 +567,11 @@ export class Forwarder {
   }
 
   #isReady(level: number): boolean {
-    return this.#own !== undefined && this.#open.every((count, from) => from < level || count === 0);
+    return this.#own !== undefined && this.#divided.every(({ open }, from) => from < level || open === 0);
   }
 
   /** Ourselves, and all that others have reported. */
   #sum(level: number): Tally {
-    return sumOf([this.#own ?? NOBODY, ...this.#results.slice(level)], this.request);
+    return sumOf([this.#own ?? NOBODY, ...this.#divided.slice(level).map(({ sum }) => sum)], this.request);
   }
 }

@@ -28,6 +28,8 @@ export const BROADCAST_MS = 10_000;
  */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
+/** Old messages are searched for at most this often, ms. */
+const FORGET_STEP_MS = 100;
 /**
  * How much each of our messages in flight may delay the ack to the next one, and all of them together, ms.
  */
@@ -89,6 +91,8 @@ export class Broadcast implements Layer {
   readonly #active = new Set<Forwarder>();
   /** The other forwarders, in the order in which they became idle. They are evicted first. */
   readonly #idle = new Set<Forwarder>();
+  /** Stays at the first of them. A new iterator would have to skip all entries that were deleted before it. */
+  #evictions: Iterator<Forwarder> | undefined;
   readonly #receiver: Receiver;
   readonly #outgoing: Outgoing;
   readonly #backlog = new Backlog((from, message) => this.#accept(from, message));
@@ -223,18 +227,22 @@ export class Broadcast implements Layer {
    * messages.
    */
   #begin(own: OwnMessage): Forwarder {
+    // With the fields in the order of a parsed message, V8 sees one shape.
     const message: TreeMessage = {
       kind: KIND.message,
+      id: own.id,
       level: 0,
       attempt: 0,
-      isRequest: false,
-      isPart: false,
-      place: undefined,
+      wantsReport: own.wantsReport,
+      isRequest: own.isRequest ?? false,
+      isPart: own.isPart ?? false,
+      isBatch: own.isBatch ?? false,
       waitMs: 0,
-      timeMs: REPORT_MS,
+      timeMs: own.timeMs ?? REPORT_MS,
       avoided: [],
-      origin: this.#port.self.name,
-      ...own,
+      place: own.place,
+      origin: own.origin ?? this.#port.self.name,
+      data: own.data,
     };
     const known = this.#forwarders.get(message.id);
     if (known === undefined) this.#ensureCapacity(message.data.length);
@@ -327,20 +335,22 @@ export class Broadcast implements Layer {
   }
 
   #forgetOld(nowMs: number): void {
+    // An iterator that does not advance retains every table that its Set has outgrown.
+    this.#evictions = undefined;
     this.#forgetMs = Number.POSITIVE_INFINITY;
     for (const forwarder of this.#forwarders.values()) {
       const endMs = forwarder.startMs + BROADCAST_MS;
       if (nowMs >= endMs) this.#forget(forwarder);
-      else this.#forgetMs = Math.min(this.#forgetMs, endMs);
+      else this.#forgetMs = Math.min(this.#forgetMs, Math.max(endMs, nowMs + FORGET_STEP_MS));
     }
   }
 
   /** Forgets finished messages until a new one fits. Returns false when too many are under way. */
   #ensureCapacity(bytes: number): boolean {
     const isFull = (): boolean => this.#forwarders.size >= BROADCASTS_MAX || this.#bytes + bytes > BROADCAST_BYTES_MAX;
-    for (const forwarder of this.#idle) {
-      if (!isFull()) break;
-      this.#forget(forwarder);
+    while (isFull() && this.#idle.size > 0) {
+      this.#evictions ??= this.#idle.values();
+      this.#forget(this.#evictions.next().value as Forwarder);
     }
     return !isFull();
   }
@@ -369,6 +379,7 @@ export class Broadcast implements Layer {
     if (forwarder.isOver) {
       this.#active.delete(forwarder);
       this.#idle.add(forwarder);
+      forwarder.shrink();
     } else {
       // A member that was done may be asked to forward to more members.
       this.#idle.delete(forwarder);

@@ -19,13 +19,11 @@ export const LEVEL_MAX = 11;
 /** A message of this level is only for its receiver, who does not pass it on. */
 export const ALONE = 12;
 
-function bitsAt(level: number): number {
-  return Math.min(32, BITS * level);
-}
+const WIDTHS = Array.from({ length: ALONE + 1 }, (_, level) => 2 ** Math.max(0, 32 - BITS * level));
 
 /** How many positions an interval has. */
 function widthAt(level: number): number {
-  return 2 ** (32 - bitsAt(level));
+  return WIDTHS[level] as number;
 }
 
 export function intervalAt(position: number, level: number): Interval {
@@ -35,17 +33,6 @@ export function intervalAt(position: number, level: number): Interval {
 
 export function isInside({ level, start }: Interval, position: number): boolean {
   return position >= start && position < start + widthAt(level);
-}
-
-/** The intervals of the next level, without the one that contains `position`. */
-export function siblings(position: number, level: number): Interval[] {
-  const { start } = intervalAt(position, level);
-  const width = widthAt(level + 1);
-  const own = intervalAt(position, level + 1).start;
-  const others: Interval[] = [];
-  for (let at = start; at < start + widthAt(level); at += width)
-    if (at !== own) others.push({ level: level + 1, start: at });
-  return others;
 }
 
 /** The indexes of the members in an interval: the first one, and the one after the last. */

@@ -57,6 +57,7 @@ const FLAG_ORDERED = 8;
 /** The data is a batch of messages. */
 const FLAG_BATCH = 16;
 const PLACE_BYTES = 6;
+const NONE_AVOIDED: readonly number[] = [];
 
 export interface TreeMessage {
   readonly kind: typeof KIND.message;
@@ -110,9 +111,13 @@ interface Report extends Tally {
   readonly attempt: number;
 }
 
+/** The fields that differ from one receiver to the next. */
+type Hop = Pick<TreeMessage, 'level' | 'attempt' | 'waitMs' | 'timeMs' | 'avoided'>;
+
 /** The data comes last, so encoding with an empty `data` yields just the header. */
-export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message.data): Uint8Array {
-  const { id, level, attempt, waitMs, timeMs, avoided, place } = message;
+export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message.data, hop: Hop = message): Uint8Array {
+  const { id, place } = message;
+  const { level, attempt, waitMs, timeMs, avoided } = hop;
   const origin = bytesOf(message.origin);
   const length = FIELDS_BYTES + 4 * avoided.length + (place ? PLACE_BYTES : 0) + 2 + origin.length + data.length;
   const out = begin(length, KIND.message, id, level, attempt);
@@ -149,26 +154,28 @@ export function encodeReport(id: string, level: number, tally: Tally, attempt = 
 export function parse(body: Uint8Array): TreeMessage | Short | Report | undefined {
   const input = new ByteReader(body);
   const [kind, id, both] = [input.u8(), idOf(input.u32(), input.u32()), input.u8()];
-  const header = { id, level: both & LEVEL_MASK, attempt: both >>> ATTEMPT_SHIFT };
+  const [level, attempt] = [both & LEVEL_MASK, both >>> ATTEMPT_SHIFT];
   if (!input.ok) return undefined;
-  if (kind === KIND.message) return parseMessage(input, header);
-  if (kind === KIND.report) return parseReport(input, header);
-  return kind === KIND.ack || kind === KIND.request || kind === KIND.want ? { kind, ...header } : undefined;
+  if (kind === KIND.message) return parseMessage(input, { id, level, attempt });
+  if (kind === KIND.report) return parseReport(input, { id, level, attempt });
+  return kind === KIND.ack || kind === KIND.request || kind === KIND.want ? { kind, id, level, attempt } : undefined;
 }
 
-function parseMessage(input: ByteReader, header: Header): TreeMessage | undefined {
+function parseMessage(input: ByteReader, { id, level, attempt }: Header): TreeMessage | undefined {
   const [flags, waitMs, timeMs, count] = [input.u8(), input.u16(), input.u16(), input.u8()];
   if (count > AVOIDED_MAX) return undefined;
   const message: TreeMessage = {
     kind: KIND.message,
-    ...header,
+    id,
+    level,
+    attempt,
     wantsReport: (flags & FLAG_REPORT) !== 0,
     isRequest: (flags & FLAG_REQUEST) !== 0,
     isPart: (flags & FLAG_PART) !== 0,
     isBatch: (flags & FLAG_BATCH) !== 0,
     waitMs: Math.min(WAIT_MS_MAX, waitMs),
     timeMs,
-    avoided: Array.from({ length: count }, () => input.u32()),
+    avoided: count === 0 ? NONE_AVOIDED : Array.from({ length: count }, () => input.u32()),
     place: (flags & FLAG_ORDERED) !== 0 ? { before: input.u32(), agoMs: input.u16() } : undefined,
     origin: input.text(),
     data: input.rest(),

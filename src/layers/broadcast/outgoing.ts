@@ -16,7 +16,8 @@ import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 const STARTS_PER_TURN = 16;
 const QUEUES = ['packet', 'stream', 'ordered'] as const;
 
-export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> & Partial<TreeMessage>;
+export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> &
+  Partial<Pick<TreeMessage, 'isRequest' | 'isPart' | 'isBatch' | 'timeMs' | 'place' | 'origin'>>;
 
 export interface OutgoingPort {
   readonly nowMs: () => number;
