@@ -1,6 +1,6 @@
 import type { Progress } from '../loadtest/run.ts';
 import { DECLARATIONS_MS } from '../loadtest/scenarios.ts';
-import { seconds, type Terminal } from './output/terminal.ts';
+import { many, seconds, type Terminal } from './output/terminal.ts';
 
 /** Time between two progress lines in a file or a pipe, and the window of the rate of dead declarations, ms. */
 const INTERVAL_MS = 5000;
@@ -64,7 +64,7 @@ export class LoadTestProgress {
 
   #textOf({ phase, ms, view, live, packetsPerSecond, verdicts, verdictsExpected }: Progress): string {
     const state =
-      verdictsExpected > 0 ? `${number(verdicts)} dead declarations` : `${number(view.mean)} of ${number(live)} seen`;
+      verdictsExpected > 0 ? many(verdicts, 'dead declaration') : `${number(view.mean)} of ${number(live)} seen`;
     return `${phase}  ${seconds(ms)}  ${state}  ${Math.round(packetsPerSecond / 1000)}k packets/s`;
   }
 }

@@ -275,6 +275,7 @@ class LoadFleet implements Stage {
       await this.joinAll(JOIN_MS);
     } else {
       this.#phase = 'making acquainted';
+      await this.#observe();
       const fromMs = performance.now();
       await this.#sendAllAndWait({ kind: 'acquaint' });
       this.#sendAll({ kind: 'go' });

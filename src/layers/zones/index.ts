@@ -85,8 +85,10 @@ class ZoneWatch implements Layer {
     this.#inquiry.giveUp(nowMs - HEARTBEAT_MS);
     const { own } = this.#zones;
     const rank = this.#rank;
-    if (rank < 0 && this.#hasAsked && this.#links.size === 0 && !this.#inquiry.isOpen) {
-      this.dueMs = undefined;
+    // Zones may have been lost before we came.
+    if (rank < 0 && !this.#hasAsked) this.#inquire(nowMs, () => {});
+    if (rank < 0 && this.#links.size === 0) {
+      if (!this.#inquiry.isOpen) this.dueMs = undefined;
       return;
     }
     const others = this.#zones.others();
@@ -107,11 +109,7 @@ class ZoneWatch implements Layer {
       }
     }
     this.#wasRelay = rank >= 0;
-    if (rank < 0) {
-      // Zones may have been lost before we came.
-      if (!this.#hasAsked) this.#inquire(nowMs, () => {});
-      return;
-    }
+    if (rank < 0) return;
     for (const relay of this.#zones.relays(own))
       if (relay !== this.#port.self) this.#send(nowMs, ZONE_MESSAGE.request, relay, nowMs);
     this.#exchangeIfDue(nowMs, own, rank);
@@ -166,7 +164,9 @@ class ZoneWatch implements Layer {
   }
 
   #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
-    for (const name of this.#zones.others()) {
+    // Listing the other zones searches the whole table for their relays.
+    const isAnyLost = [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
+    for (const name of isAnyLost ? this.#zones.others() : []) {
       const { linkEpoch = 0 } = reports.get(hashOf(name)) ?? {};
       if (linkEpoch % 2 === 1) this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch, zone: name });
     }

@@ -1,21 +1,20 @@
+import { internerEntry } from '../../kernels/arenas/interner.ts';
 import { metaAt, metaEnd } from '../../kernels/arenas/profile.ts';
 import type { Interner } from '../../kernels/contract.ts';
+import { INTERNER_ENTRY } from '../../kernels/layout.ts';
 import { type ZoneTags, zoneOf } from '../../wire/zone.ts';
 import { keep, stringLength, stringOffset } from '../table/interned.ts';
 
-interface Decoded {
-  readonly meta: Uint8Array;
-  readonly tags: ZoneTags | undefined;
-}
-
 /**
  * Caches the zone tags of profiles, by id. Engines that share their profiles share this cache, so a member's metadata
- * is decoded once per thread. An id is reused after its profile is gone, so each call compares the bytes.
+ * is decoded once per thread. An id is reused after its profile is gone, so each call compares the profile's hash,
+ * whose seed is secret.
  */
 export class ProfileZones {
   static readonly #all = new WeakMap<Interner, ProfileZones>();
   readonly #profiles: Interner;
-  readonly #known: (Decoded | undefined)[] = [];
+  readonly #hashes: (number | undefined)[] = [];
+  readonly #tags: (ZoneTags | undefined)[] = [];
 
   private constructor(profiles: Interner) {
     this.#profiles = profiles;
@@ -29,21 +28,19 @@ export class ProfileZones {
 
   /** undefined for a profile without valid zone tags. */
   tagsOf(id: number): ZoneTags | undefined {
-    const at = stringOffset(this.#profiles, id);
-    if (at === 0) return undefined;
-    const { u8 } = this.#profiles;
-    const start = metaAt(u8, at);
-    const end = metaEnd(u8, at, stringLength(this.#profiles, id));
-    const known = this.#known[id];
-    if (known?.meta.length === end - start && isAt(known.meta, u8, start)) return known.tags;
-    const meta = u8.slice(start, end);
-    const tags = zoneOf(meta);
-    keep(this.#known, id, { meta, tags });
-    return tags;
+    if (id === 0) return undefined;
+    const { u32 } = this.#profiles;
+    const hash = (u32[internerEntry(u32, id) + (INTERNER_ENTRY.hash >>> 2)] as number) | 0;
+    if (this.#hashes[id] !== hash) {
+      keep(this.#hashes, id, hash);
+      keep(this.#tags, id, this.#decode(id));
+    }
+    return this.#tags[id];
   }
-}
 
-function isAt(part: Uint8Array, bytes: Uint8Array, at: number): boolean {
-  for (let i = 0; i < part.length; i++) if (part[i] !== bytes[at + i]) return false;
-  return true;
+  #decode(id: number): ZoneTags | undefined {
+    const { u8 } = this.#profiles;
+    const at = stringOffset(this.#profiles, id);
+    return at === 0 ? undefined : zoneOf(u8.slice(metaAt(u8, at), metaEnd(u8, at, stringLength(this.#profiles, id))));
+  }
 }

@@ -232,10 +232,9 @@ export class Zones implements ZoneScope {
 
   /** The index that a member would get among these relays. RELAYS when it would be none. */
   #rankAmong(relays: readonly number[], slot: number): number {
-    if (!this.#canRelay(slot)) return RELAYS;
     let rank = relays.length;
     while (rank > 0 && this.#isOlder(slot, relays[rank - 1] as number)) rank--;
-    return rank;
+    return rank < RELAYS && this.#canRelay(slot) ? rank : RELAYS;
   }
 
   #canRelay(slot: number): boolean {
