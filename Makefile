@@ -165,7 +165,7 @@ alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, a
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
-watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (a minute; ARGS=--data-dir)
+watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (90 s; ARGS=--data-dir)
 	@$(NODE_TS) bench/watchers.ts $(ARGS)
 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)

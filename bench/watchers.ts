@@ -1,5 +1,6 @@
 // `make watchers`: what writes cost an agent whose blocking queries watch other keys, and how its DNS fares meanwhile.
 // Exits with 1 when the agent takes more than a tenth of a core, or DNS's p99 is more than twice its idle value.
+// The lookups cost more than the writes, so the CPU time is measured both with and without them.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -25,7 +26,7 @@ const WARM_UP_MS = 3000;
 const [CORE_SHARE_MAX, P99_FACTOR_MAX] = [0.1, 2];
 
 const { seconds, dataDir } = new Command('make watchers')
-  .option('--seconds <count>', 'duration of each of the two phases', integer(1, 280), 20)
+  .option('--seconds <count>', 'duration of each of the four phases', integer(1, 280), 15)
   .option('--data-dir', 'the agent saves its keys')
   .parse()
   .opts<{ seconds: number; dataDir?: true }>();
@@ -82,6 +83,13 @@ async function measure(pid: number, ms: number): Promise<{ share: number; p50: n
   return { share, p50: quantile(times, 0.5), p99: quantile(times, 0.99) };
 }
 
+/** The agent's share of a core while nobody looks anything up. */
+async function measureAlone(pid: number, ms: number): Promise<number> {
+  const [beganMs, beganUs] = [performance.now(), cpuUsOf([pid])];
+  await sleep(ms);
+  return (cpuUsOf([pid]) - beganUs) / 1000 / (performance.now() - beganMs);
+}
+
 let writer: NodeJS.Timeout | undefined;
 try {
   const places = ['--bind', `127.0.0.1:${gossip}`, '--http', `${http}`, '--dns', `127.0.0.1:${dns}`];
@@ -92,7 +100,7 @@ try {
   resolver.connect(dns, '127.0.0.1');
   await once(resolver, 'connect');
   await measure(pid, WARM_UP_MS);
-  const idle = await measure(pid, 1000 * seconds);
+  const idle = { ...(await measure(pid, 1000 * seconds)), alone: await measureAlone(pid, 1000 * seconds) };
 
   const watchers: Promise<unknown>[] = [];
   let [ended, writes] = [0, 0];
@@ -103,17 +111,18 @@ try {
   });
   writer = setInterval(() => void ask('PUT', `/v1/kv/other/${writes % 100}`, `${writes++}`), 1000 / WRITES_PER_SECOND);
   await measure(pid, WARM_UP_MS);
-  const loaded = await measure(pid, 1000 * seconds);
+  const loaded = { ...(await measure(pid, 1000 * seconds)), alone: await measureAlone(pid, 1000 * seconds) };
   clearInterval(writer);
   await Promise.all([ask('PUT', '/v1/kv/app-0/new', ''), watchers[0]]);
   if (ended !== 1) throw new Error(`${ended} blocking queries have ended, and only one had a change`);
 
   console.log(`${FOLDERS * KEYS_PER_FOLDER} keys on two agents; load average ${loadavg()[0]?.toFixed(1)}\n`);
-  console.log('| | share of a core | DNS p50 | DNS p99 |\n|---|--:|--:|--:|');
+  console.log('| | share of a core | with the lookups | DNS p50 | DNS p99 |\n|---|--:|--:|--:|--:|');
+  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
   const rows = { idle, [`${FOLDERS} blocking queries, ${WRITES_PER_SECOND} writes a second`]: loaded };
-  for (const [name, { share, p50, p99 }] of Object.entries(rows))
-    console.log(`| ${name} | ${(100 * share).toFixed(1)} % | ${p50.toFixed(2)} ms | ${p99.toFixed(2)} ms |`);
-  if (loaded.share > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
+  for (const [name, { alone, share, p50, p99 }] of Object.entries(rows))
+    console.log(`| ${name} | ${percent(alone)} | ${percent(share)} | ${p50.toFixed(2)} ms | ${p99.toFixed(2)} ms |`);
+  if (loaded.alone > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
     console.log(`\nMISSED: at most ${100 * CORE_SHARE_MAX} % of a core, and ${P99_FACTOR_MAX} times the idle p99`);
     process.exitCode = 1;
   }
