@@ -275,7 +275,9 @@ class LoadFleet implements Stage {
       await this.joinAll(JOIN_MS);
     } else {
       this.#phase = 'making acquainted';
+      // This shows the phase, which may be long. The trace begins after it.
       await this.#observe();
+      this.#trace.length = 0;
       const fromMs = performance.now();
       await this.#sendAllAndWait({ kind: 'acquaint' });
       this.#sendAll({ kind: 'go' });

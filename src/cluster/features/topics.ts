@@ -27,8 +27,7 @@ export type TopicListener = (message: TopicMessage) => void;
 
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
-  /** A list is replaced and never changed, because a listener may subscribe or unsubscribe while it is called. */
-  readonly #byTopic = new Map<string, readonly { readonly listener: TopicListener }[]>();
+  readonly #byTopic = new Map<string, Set<{ readonly listener: TopicListener }>>();
   /** The last topic, and the bytes in front of its messages. Most messages of a burst have the same. */
   #lastTopic = '';
   #lastHead: Uint8Array = Uint8Array.of(0);
@@ -39,11 +38,10 @@ export class Subscriptions {
     if (typeof listener !== 'function')
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const subscription = { listener };
-    this.#byTopic.set(topic, [...(this.#byTopic.get(topic) ?? []), subscription]);
+    const all = this.#byTopic.get(topic) ?? new Set();
+    this.#byTopic.set(topic, all.add(subscription));
     return () => {
-      const others = this.#byTopic.get(topic)?.filter((one) => one !== subscription) ?? [];
-      if (others.length > 0) this.#byTopic.set(topic, others);
-      else this.#byTopic.delete(topic);
+      if (all.delete(subscription) && all.size === 0) this.#byTopic.delete(topic);
     };
   }
 
@@ -56,7 +54,8 @@ export class Subscriptions {
     const subscriptions = this.#byTopic.get(this.#lastTopic);
     if (subscriptions === undefined) return;
     const message: TopicMessage = { topic: this.#lastTopic, from, data: body.subarray(this.#lastHead.length), via };
-    for (const { listener } of subscriptions) listener(message);
+    // A copy, because a listener may subscribe or unsubscribe while it is called.
+    for (const { listener } of [...subscriptions]) listener(message);
   }
 }
 
