@@ -1,7 +1,6 @@
 import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { HeartbeatBoard, ONE_ROW } from '../transport/heartbeat-board.ts';
-import { tendByTimer } from '../transport/heartbeat-timer.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { LINK } from '../wire/link.ts';
@@ -52,9 +51,8 @@ export class NodeDriver {
       world.send(to, packet);
       world.flush();
     };
-    const heartbeats = { board, now: () => world.now(), alarm: () => this.onAlarm(board) };
     this.#board = board;
-    this.#stopHeartbeats = tendByTimer(heartbeats, send, (ms, run) => world.after(ms, run));
+    this.#stopHeartbeats = board.run(world, send, () => this.onAlarm(board));
     engine.useKeeper(board.keeper(0));
   }
 

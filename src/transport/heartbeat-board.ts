@@ -1,5 +1,6 @@
 import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
+import type { Clock } from '../util/clock.ts';
 import type { Heartbeat, HeartbeatKeeper, Traffic } from './heartbeat-keeper.ts';
 import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
 
@@ -233,6 +234,33 @@ export class HeartbeatBoard {
     this.#set(at + ROW.heardMs, nowMs);
     this.#dueMs[row] = nowMs + this.#get(at + ROW.timeoutMs);
     this.#set(at + ROW.taken, this.#get(at + ROW.taken) + 1);
+  }
+
+  /** Calls tend() whenever it is due, where no socket of the addon does. Returns the function that stops this. */
+  run(
+    clock: Pick<Clock, 'now' | 'after'>,
+    send: (row: number, to: Address, packet: Uint8Array) => void,
+    alarm: () => void,
+  ): () => void {
+    let cancel: (() => void) | undefined;
+    const tend = (): void => {
+      cancel = undefined;
+      const exactMs = clock.now();
+      // A timer may fire a fraction of a ms early.
+      const isAlarm = this.tend(exactMs < this.wakeMs ? Math.ceil(exactMs) : Math.floor(exactMs), send);
+      plan();
+      if (isAlarm) alarm();
+    };
+    const plan = (): void => {
+      cancel?.();
+      cancel = this.wakeMs === NEVER ? undefined : clock.after(Math.max(0, this.wakeMs - clock.now()), tend);
+    };
+    this.onEarlier = plan;
+    plan();
+    return () => {
+      this.onEarlier = () => {};
+      cancel?.();
+    };
   }
 
   /**
