@@ -122,7 +122,7 @@ try {
   const rows = { idle, [`${FOLDERS} blocking queries, ${WRITES_PER_SECOND} writes a second`]: loaded };
   for (const [name, { alone, share, p50, p99 }] of Object.entries(rows))
     console.log(`| ${name} | ${percent(alone)} | ${percent(share)} | ${p50.toFixed(2)} ms | ${p99.toFixed(2)} ms |`);
-  if (loaded.alone > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
+  if (loaded.share > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
     console.log(`\nMISSED: at most ${100 * CORE_SHARE_MAX} % of a core, and ${P99_FACTOR_MAX} times the idle p99`);
     process.exitCode = 1;
   }
