@@ -83,9 +83,13 @@ const REHEARSAL_MS_MAX = 30_000;
 /** Longest wait for late timers after the rehearsal, ms. */
 const BACKLOG_MS_MAX = 60_000;
 
+function bytesPerRow(hasZones: boolean): number {
+  return BYTES_PER_ROW + (hasZones ? ZONE_BYTES_PER_ROW : 0);
+}
+
 /** Approximate memory for this many nodes, bytes. */
 export function estimateBytes(nodes: number, hasZones = false): number {
-  return nodes * nodes * (BYTES_PER_ROW + (hasZones ? ZONE_BYTES_PER_ROW : 0)) + nodes * BYTES_PER_NODE + 150 * 2 ** 20;
+  return nodes * nodes * bytesPerRow(hasZones) + nodes * BYTES_PER_NODE + 150 * 2 ** 20;
 }
 
 export function scenarioOf(name: string): Scenario {
@@ -106,9 +110,7 @@ export function checkMemory(nodes: number, platform = process.platform, hasZones
   const needed = estimateBytes(nodes, hasZones);
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
   if (needed > available) {
-    const fits = Math.floor(
-      Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (BYTES_PER_ROW + ZONE_BYTES_PER_ROW + 4)),
-    );
+    const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (bytesPerRow(hasZones) + 4)));
     throw new HearsayError(
       'ERR_ARGUMENT_INVALID',
       `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free here; about ${fits} would fit`,

@@ -1,5 +1,4 @@
-import { isFrame } from '../../layers/topics/frame.ts';
-import { textOf } from '../../util/bytes.ts';
+import { parseFrame } from '../../layers/topics/frame.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
@@ -30,7 +29,7 @@ export class Subscriptions {
   readonly #byTopic = new Map<string, Set<{ readonly listener: TopicListener }>>();
   /** The last topic, and the bytes in front of its messages. Most messages of a burst have the same. */
   #lastTopic = '';
-  #lastHead: Uint8Array = Uint8Array.of(0);
+  #lastHead: Uint8Array | undefined;
 
   /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID. */
   add(topic: string, listener: TopicListener): () => void {
@@ -46,10 +45,11 @@ export class Subscriptions {
   }
 
   deliver(from: string, via: TopicMessage['via'], body: Uint8Array): void {
-    if (!isFrame(body)) return;
-    if (!hasHead(body, this.#lastHead)) {
-      this.#lastHead = body.slice(0, 1 + (body[0] as number));
-      this.#lastTopic = textOf(this.#lastHead.subarray(1));
+    if (this.#lastHead === undefined || !hasHead(body, this.#lastHead)) {
+      const frame = parseFrame(body);
+      if (frame === undefined) return;
+      this.#lastHead = body.slice(0, body.length - frame.data.length);
+      this.#lastTopic = frame.topic;
     }
     const subscriptions = this.#byTopic.get(this.#lastTopic);
     if (subscriptions === undefined) return;

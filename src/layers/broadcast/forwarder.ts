@@ -183,7 +183,7 @@ export class Forwarder {
       const [first, last] = rangeOf(places, intervalAt(this.#position, Math.min(from, LEVEL_MAX)));
       if (last - first < 2) break;
       if (from === LEVEL_MAX) added.push(...this.#singles(places, intervalAt(this.#position, from), from));
-      else added.push(...this.#siblingTasks(places, from, first));
+      else added.push(...this.#siblingTasks(places, from, first, last));
     }
     this.#add(nowMs, added);
     this.tick(nowMs);
@@ -474,11 +474,10 @@ export class Forwarder {
     return asked;
   }
 
-  /** A task for each other part of our interval that has members. The interval's members begin at this index. */
-  #siblingTasks(places: Places, from: number, first: number): Task[] {
+  /** A task for each other part of our interval that has members. The interval's members are [first, last). */
+  #siblingTasks(places: Places, from: number, first: number, last: number): Task[] {
     const tasks: Task[] = [];
-    const whole = intervalAt(this.#position, from);
-    for (let index = first; index < places.size && isInside(whole, places.position(index)); ) {
+    for (let index = first; index < last; ) {
       const interval = intervalAt(places.position(index), from + 1);
       const [, end] = rangeOf(places, interval);
       if (!isInside(interval, this.#position))

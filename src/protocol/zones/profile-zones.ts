@@ -1,9 +1,9 @@
 import { internerEntry } from '../../kernels/arenas/interner.ts';
-import { metaAt, metaEnd } from '../../kernels/arenas/profile.ts';
 import type { Interner } from '../../kernels/contract.ts';
 import { INTERNER_ENTRY } from '../../kernels/layout.ts';
 import { type ZoneTags, zoneOf } from '../../wire/zone.ts';
-import { keep, stringLength, stringOffset } from '../table/interned.ts';
+import { keep } from '../table/interned.ts';
+import type { TableView } from '../table/table-view.ts';
 
 /**
  * Caches the zone tags of profiles, by id. Engines that share their profiles share this cache, so a member's metadata
@@ -26,21 +26,16 @@ export class ProfileZones {
     return zones;
   }
 
-  /** undefined for a profile without valid zone tags. */
-  tagsOf(id: number): ZoneTags | undefined {
+  /** undefined for a member without valid zone tags. */
+  tagsOf(members: TableView, slot: number): ZoneTags | undefined {
+    const id = members.profileId(slot);
     if (id === 0) return undefined;
     const { u32 } = this.#profiles;
     const hash = (u32[internerEntry(u32, id) + (INTERNER_ENTRY.hash >>> 2)] as number) | 0;
     if (this.#hashes[id] !== hash) {
       keep(this.#hashes, id, hash);
-      keep(this.#tags, id, this.#decode(id));
+      keep(this.#tags, id, zoneOf(members.meta(slot)));
     }
     return this.#tags[id];
-  }
-
-  #decode(id: number): ZoneTags | undefined {
-    const { u8 } = this.#profiles;
-    const at = stringOffset(this.#profiles, id);
-    return at === 0 ? undefined : zoneOf(u8.slice(metaAt(u8, at), metaEnd(u8, at, stringLength(this.#profiles, id))));
   }
 }

@@ -177,7 +177,7 @@ export class Zones implements ZoneScope {
   #readId(slot: number): number {
     if (!this.#members.isUsed(slot)) return FREE;
     const hasLayer = (this.#members.layers(slot) & this.#layerBit) !== 0;
-    const name = hasLayer ? this.#profileZones.tagsOf(this.#members.profileId(slot))?.name : undefined;
+    const name = hasLayer ? this.#profileZones.tagsOf(this.#members, slot)?.name : undefined;
     if (name === undefined) return NO_ZONE;
     const known = this.#zones.get(name);
     if (known !== undefined) return known.id;
@@ -248,7 +248,7 @@ export class Zones implements ZoneScope {
   }
 
   #startedS(slot: number): number {
-    return this.#profileZones.tagsOf(this.#members.profileId(slot))?.startedS ?? 0;
+    return this.#profileZones.tagsOf(this.#members, slot)?.startedS ?? 0;
   }
 
   #qualifies(nowMs: number, slot: number, mask: number, deadForMs: number): boolean {
