@@ -540,8 +540,8 @@ class MemberTable {
     if (!ext_supersedes(row.ext, row.incarnation, ext, incarnation)) return false;
     const uint32_t changed = (ext ^ row.ext) & ((1U << ext::sequenceShift) - 1);
     if ((changed & ext::stalled) != 0) flags |= change_flag::stallChanged;
-    // Only the watchers of a member need its pause level.
-    if (changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
+    // Only the watchers of a member on the ring need its pause level.
+    if ((ext & ext::fast) != 0 && changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
     tally(row, kMinus);
     row.ext = ext;
     tally(row, kPlus);

@@ -419,12 +419,19 @@ export function memberTableContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: the extension word`, () => {
     it('a new pause level alone is taken, and not passed on', () => {
       const rig = new Rig(engine);
-      const paused = 1 << EXT.pauseShift;
-      rig.merge(0, [alive('n1', 5, { ext: word(1) })]);
+      const paused = EXT.fast | (1 << EXT.pauseShift);
+      rig.merge(0, [alive('n1', 5, { ext: word(1, EXT.fast) })]);
       rig.merge(1, [alive('n1', 5, { ext: word(2, paused) })]);
       expect(rig.changes()).toMatchObject([{ kind: 'ext', ext: word(2, paused), flags: [] }]);
-      rig.merge(2, [alive('n1', 5, { ext: word(3, EXT.stalled) })]);
+      rig.merge(2, [alive('n1', 5, { ext: word(3, EXT.fast | EXT.stalled) })]);
       expect(rig.changes()).toMatchObject([{ kind: 'ext', flags: ['rebroadcast', 'stallChanged'] }]);
+    });
+
+    it('the pause level of a member that sends no heartbeats is passed on', () => {
+      const rig = new Rig(engine);
+      rig.merge(0, [alive('n1', 5, { ext: word(1) })]);
+      rig.merge(1, [alive('n1', 5, { ext: word(2, 1 << EXT.pauseShift) })]);
+      expect(rig.changes()).toMatchObject([{ kind: 'ext', flags: ['rebroadcast'] }]);
     });
 
     it('a newer extension word is taken from old news, and a changed stall is reported', () => {

@@ -21,7 +21,7 @@ function reportOf(seed: number): TrialReport {
 }
 
 describe('a trial', () => {
-  it.each([...seedsTo(sweep(2, 40)), 1281])(
+  it.each([...seedsTo(sweep(2, 40)), 191, 1281])(
     'a cluster with random faults keeps all its promises (seed %i)',
     SWEEP,
     (seed) => {

@@ -539,9 +539,10 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // Under overload all members announce pauses. Only their watchers need that, and heartbeats bring it.
+    // Under overload all members announce pauses. Only their watchers need that, and heartbeats bring it. A member
+    // of another profile sends none, so its level is forged, and has to reach it to be refuted.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
-    const isOnlyPause = changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
+    const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);
     return true;
   }
