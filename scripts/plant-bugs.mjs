@@ -143,7 +143,7 @@ export const BUGS = [
   {
     name: 'forgotten-ack',
     what: 'an ack that comes after others were asked does not end the probe',
-    file: 'src/protocol/detector/walk-probe.ts',
+    file: 'src/protocol/detector/round-robin-probe.ts',
     from: '    } else stats.probesAckedIndirectly++;',
     to: '    } else return;',
   },
@@ -181,9 +181,9 @@ export const BUGS = [
   },
   {
     name: 'ignored-veto',
-    what: 'an ack that a voter forwards does not count',
+    what: 'an ack that a prober forwards does not count',
     file: 'src/protocol/detector/majority-poll.ts',
-    from: 'if (isAck && !this.#hasCrashed) this.vetoer = voter;',
+    from: 'if (isAck && !this.#hasCrashed) this.ackedBy = prober;',
     to: 'if (isAck && !this.#hasCrashed) return;',
     trial: 'detector',
   },

@@ -9,9 +9,11 @@ import { join, resolve } from 'node:path';
 
 const COPIED = ['dist', 'modules', 'scripts', 'src', 'test', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
 const TESTS = [
-  ...['absorb', 'cipher', 'map-records.twin', 'interner.test', 'member-table.test', 'packet-codec.test'],
+  ...['fast-merge', 'cipher', 'map-records.twin', 'interner.test', 'member-table.test', 'packet-codec.test'],
   ...['broadcast-queue.contract', 'delta.contract', 'digest.contract', 'native/receivers', 'cluster/handover'],
-  ...['heartbeats', 'intake', 'net-transport', 'packet-sockets', 'udp-teardown'].map((name) => `transport/${name}`),
+  ...['heartbeats', 'receive-fast-path', 'net-transport', 'packet-sockets', 'udp-teardown'].map(
+    (name) => `transport/${name}`,
+  ),
 ];
 const CXX = process.env['CXX'] || 'g++';
 const SANITIZED = [

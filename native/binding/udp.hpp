@@ -6,15 +6,15 @@
 //   send(memory, count) -> failed * 65536 + taken
 //   errors(ring) -> count of refusals
 //   watch(writable) -> 0 or -errno                    true: call onEvents when sending is possible
-//   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat board on a timer and on received datagrams
+//   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat table on a timer and on received datagrams
 //   planHeartbeats()                                  sets that timer again
-//   useTable(row, table)                              receive() finishes the usual datagrams of this row of the board
+//   useTable(row, table)                              receive() finishes common datagrams of this row of the heartbeat table
 //   useSeal(cipher, header, label, nonces)            how they are sealed (NativeUdpSocket in src/transport/native.ts)
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kClosed) follows when it is done
 //
 // onEvents(bits) is called once per readiness: 1 readable, 2 writable, 8 refusals are waiting, 16 closed, 32
-// broken, 64 an alarm of the board, 128 a finished datagram has brought news.
+// broken, 64 an alarm of the heartbeat table, 128 a finished datagram has brought updates.
 #pragma once
 
 #include <napi.h>
@@ -40,7 +40,7 @@ class UdpSocket : public Handle<UdpSocket> {
   static constexpr uint32_t kEventClosed = 16;
   static constexpr uint32_t kEventBroken = 32;
   static constexpr uint32_t kEventAlarm = 64;
-  static constexpr uint32_t kEventNews = 128;
+  static constexpr uint32_t kEventUpdates = 128;
 
   explicit UdpSocket(const Napi::CallbackInfo& info) : Handle(info) {
     Args args(info);
@@ -69,7 +69,7 @@ class UdpSocket : public Handle<UdpSocket> {
     if (args.failed()) return {};
     if (!is_open()) return number(info, -EBADF);
     const int count = state_->socket.receive(ring);
-    state_->heartbeats.take(ring, count, intake_.get());
+    state_->heartbeats.take(ring, count, fast_path_.get());
     return number(info, count);
   }
 
@@ -81,10 +81,10 @@ class UdpSocket : public Handle<UdpSocket> {
     const uint32_t first_ip = args.u32(3, "firstIp");
     if (args.failed() || !is_open()) return {};
     if (state_->heartbeats.is_attached() || !state_->heartbeats.attach(memory, rows, packet_bytes, first_ip)) {
-      args.reject("memory", "the first board of this socket, with space for its rows");
+      args.reject("memory", "the first heartbeat_table of this socket, with space for its rows");
       return {};
     }
-    napi_create_reference(info.Env(), info[0], 1, &state_->board);
+    napi_create_reference(info.Env(), info[0], 1, &state_->heartbeat_table);
     state_->plan();
     return info.Env().Undefined();
   }
@@ -94,12 +94,12 @@ class UdpSocket : public Handle<UdpSocket> {
     const uint32_t row = args.u32(0, "row");
     if (args.failed() || !is_open()) return {};
     if (row >= state_->heartbeats.rows()) {
-      args.reject("row", "a row of the board");
+      args.reject("row", "a row of the heartbeat_table");
       return {};
     }
     tables_.resize(state_->heartbeats.rows());
     if (!tables_[row].set(info, 1, "table")) return {};
-    intake().use_table(row, tables_[row]->kernel());
+    fast_path().use_table(row, tables_[row]->kernel());
     return info.Env().Undefined();
   }
 
@@ -109,12 +109,12 @@ class UdpSocket : public Handle<UdpSocket> {
     const auto label = args.bytes(2, "label");
     const auto nonces = args.bytes(3, "nonces");
     if (args.failed()) return {};
-    intake().forget_seal();
+    fast_path().forget_seal();
     nonces_ = Napi::Persistent(info[3].As<Napi::Object>());
     if (info[0].IsNull()) {
-      intake().use_seal(nullptr, header, label, nonces);
+      fast_path().use_seal(nullptr, header, label, nonces);
     } else if (unwrap<AesGcm>(info.Env(), info[0], addon_data(info)) != nullptr && cipher_.set(info, 0, "cipher")) {
-      intake().use_seal(cipher_->cipher(), header, label, nonces);
+      fast_path().use_seal(cipher_->cipher(), header, label, nonces);
     }
     return info.Env().Undefined();
   }
@@ -180,8 +180,8 @@ class UdpSocket : public Handle<UdpSocket> {
     napi_env env = nullptr;
     UdpSocket* owner = nullptr;
     napi_ref callback = nullptr;
-    /// Keeps the memory of the heartbeat board alive.
-    napi_ref board = nullptr;
+    /// Keeps the memory of the heartbeat table alive.
+    napi_ref heartbeat_table = nullptr;
     napi_async_cleanup_hook_handle hook = nullptr;
     void* memory = nullptr;
     uv_timer_t* timer = nullptr;
@@ -273,7 +273,7 @@ class UdpSocket : public Handle<UdpSocket> {
       if (!state->teardown) {
         if (state->owner != nullptr) state->notify(kEventClosed);
         napi_delete_reference(state->env, state->callback);
-        if (state->board != nullptr) napi_delete_reference(state->env, state->board);
+        if (state->heartbeat_table != nullptr) napi_delete_reference(state->env, state->heartbeat_table);
       }
       // At teardown the environment frees the reference itself. This call signals that we have finished.
       napi_remove_async_cleanup_hook(state->hook);
@@ -288,13 +288,13 @@ class UdpSocket : public Handle<UdpSocket> {
       if (status >= 0) {
         // A heartbeat moves the deadline for which the timer is set. The loop reports further datagrams again.
         const io::Outcome outcome =
-            ready == UV_READABLE ? state->heartbeats.take_next(state->owner->intake_.get()) : io::Outcome::passed_on;
+            ready == UV_READABLE ? state->heartbeats.take_next(state->owner->fast_path_.get()) : io::Outcome::passed_on;
         if (outcome == io::Outcome::passed_on) {
           state->notify(static_cast<uint32_t>(ready));
           return;
         }
         state->tend();
-        if (outcome == io::Outcome::has_news && !state->closing) state->notify(kEventNews);
+        if (outcome == io::Outcome::has_updates && !state->closing) state->notify(kEventUpdates);
         return;
       }
       // libuv stops a handle whose descriptor reports an error. For a datagram socket this is a refusal, or a
@@ -325,14 +325,14 @@ class UdpSocket : public Handle<UdpSocket> {
 
   bool is_open() const { return state_ != nullptr && !state_->closing; }
 
-  io::Intake& intake() {
-    if (!intake_) intake_ = std::make_unique<io::Intake>();
-    return *intake_;
+  io::ReceiveFastPath& fast_path() {
+    if (!fast_path_) fast_path_ = std::make_unique<io::ReceiveFastPath>();
+    return *fast_path_;
   }
 
   State* state_ = nullptr;
-  /// The socket closes when this object goes, so these references outlive each use of the intake.
-  std::unique_ptr<io::Intake> intake_;
+  /// The socket closes when this object goes, so these references outlive each use of the fast path.
+  std::unique_ptr<io::ReceiveFastPath> fast_path_;
   std::vector<HandleRef<MemberTable>> tables_;
   HandleRef<AesGcm> cipher_;
   Napi::ObjectReference nonces_;

@@ -1,11 +1,11 @@
-// Runs a heartbeat board on a UDP socket. No Node-API and no event loop. Linux only.
+// Runs a heartbeat table on a UDP socket. No Node-API and no event loop. Linux only.
 #pragma once
 
 #include <cmath>
 #include <vector>
 
-#include "../kernels/heartbeat_board.hpp"
-#include "intake.hpp"
+#include "../kernels/heartbeat_table.hpp"
+#include "receive_fast_path.hpp"
 #include "udp_batch.hpp"
 
 namespace hearsay::io {
@@ -16,18 +16,18 @@ class Heartbeats {
 
   /// Row i belongs to the local IPv4 address `first_ip` + i. With 0 there is one row, for all addresses.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes, uint32_t first_ip) {
-    if ((first_ip == 0 && rows != 1) || !board_.attach(memory, rows, packet_bytes)) return false;
+    if ((first_ip == 0 && rows != 1) || !heartbeat_table_.attach(memory, rows, packet_bytes)) return false;
     first_ip_ = first_ip;
     batch_.resize(kUdpDescriptorsBytes + std::min(rows, kUdpBatch) * packet_bytes + 1);
     if (first_ip == 0) peeked_ = batch_;
     return true;
   }
 
-  bool is_attached() const { return board_.rows() > 0; }
-  uint32_t rows() const { return board_.rows(); }
+  bool is_attached() const { return heartbeat_table_.rows() > 0; }
+  uint32_t rows() const { return heartbeat_table_.rows(); }
 
-  /// Takes the heartbeats among these received datagrams, lets `intake` finish others, and marks both.
-  void take(std::span<uint8_t> ring, int count, Intake* intake) {
+  /// Takes the heartbeats among these received datagrams, lets `fast_path` finish others, and marks both.
+  void take(std::span<uint8_t> ring, int count, ReceiveFastPath* fast_path) {
     using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
@@ -39,33 +39,33 @@ class Heartbeats {
       const uint32_t row = row_of(descriptor);
       const kernels::Datagram datagram = datagram_of(descriptor, ring);
       const bool is_next = std::find(waiting, waiting_end, row) == waiting_end;
-      const Outcome outcome = finish(row, now_ms, datagram, is_next ? intake : nullptr, false);
+      const Outcome outcome = finish(row, now_ms, datagram, is_next ? fast_path : nullptr, false);
       if (outcome == Outcome::passed_on) {
         *waiting_end++ = row;
-        if (intake != nullptr) append_content(descriptor, ring, intake->content_of(datagram.bytes));
+        if (fast_path != nullptr) append_content(descriptor, ring, fast_path->content_of(datagram.bytes));
         continue;
       }
-      *descriptor.bytes(flags) |= outcome == Outcome::has_news ? flag_taken | flag_news : flag_taken;
+      *descriptor.bytes(flags) |= outcome == Outcome::has_updates ? flag_taken | flag_updates : flag_taken;
     }
     flush();
   }
 
   /// Finishes the socket's next datagram if it is a heartbeat or a plain ping, and leaves any other one there. With many
   /// rows a batch needs fewer system calls, so this does nothing.
-  Outcome take_next(Intake* intake) {
+  Outcome take_next(ReceiveFastPath* fast_path) {
     if (!is_taking() || first_ip_ != 0 || !socket_.peek(peeked_)) return Outcome::passed_on;
     const kernels::Datagram datagram = datagram_of(UdpDescriptor(peeked_.data(), 0), peeked_);
     const Outcome outcome =
-        datagram.bytes.empty() ? Outcome::passed_on : finish(0, std::floor(now()), datagram, intake, true);
+        datagram.bytes.empty() ? Outcome::passed_on : finish(0, std::floor(now()), datagram, fast_path, true);
     if (outcome != Outcome::passed_on) socket_.discard();
     flush();
     return outcome;
   }
 
-  /// See HeartbeatBoard::tend().
+  /// See HeartbeatTable::tend().
   bool tend() {
-    const bool is_alarm =
-        board_.tend(std::floor(now()), [this](uint32_t row, const kernels::Datagram& datagram) { add(row, datagram); });
+    const bool is_alarm = heartbeat_table_.tend(
+        std::floor(now()), [this](uint32_t row, const kernels::Datagram& datagram) { add(row, datagram); });
     flush();
     return is_alarm;
   }
@@ -73,17 +73,17 @@ class Heartbeats {
   /// Time until the next tend(), at most an hour.
   uint64_t wait_ms() const {
     constexpr double kHourMs = 3'600'000;
-    const double ms = board_.get(kernels::board::wake_ms) - now();
+    const double ms = heartbeat_table_.get(kernels::heartbeat_header::wake_ms) - now();
     return ms > 0 ? static_cast<uint64_t>(std::ceil(std::min(ms, kHourMs))) : 0;
   }
 
  private:
-  bool is_taking() const { return is_attached() && board_.get(kernels::board::is_bypassed) == 0; }
+  bool is_taking() const { return is_attached() && heartbeat_table_.get(kernels::heartbeat_header::is_bypassed) == 0; }
 
   double now() const {
     timespec time{};
     ::clock_gettime(CLOCK_MONOTONIC, &time);
-    return board_.now(static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6);
+    return heartbeat_table_.now(static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6);
   }
 
   uint32_t row_of(UdpDescriptor descriptor) const {
@@ -110,20 +110,21 @@ class Heartbeats {
     *descriptor.bytes(flags) |= flag_opened;
   }
 
-  Outcome finish(uint32_t row, double now_ms, const kernels::Datagram& got, Intake* intake, bool pings_only) {
-    Outcome outcome = board_.take(row, now_ms, got) ? Outcome::finished : Outcome::passed_on;
+  Outcome finish(uint32_t row, double now_ms, const kernels::Datagram& got, ReceiveFastPath* fast_path,
+                 bool pings_only) {
+    Outcome outcome = heartbeat_table_.take(row, now_ms, got) ? Outcome::finished : Outcome::passed_on;
     const auto answer = [&](std::span<const uint8_t> ack) { add(row, {got.ip, got.port, ack}); };
-    if (outcome == Outcome::passed_on && intake != nullptr)
-      outcome = intake->take(board_, row, now_ms, got, pings_only, answer);
+    if (outcome == Outcome::passed_on && fast_path != nullptr)
+      outcome = fast_path->take(heartbeat_table_, row, now_ms, got, pings_only, answer);
     if (outcome == Outcome::passed_on) return outcome;
-    board_.add(kernels::board::packets_received, 1);
-    board_.add(kernels::board::bytes_received, static_cast<double>(got.bytes.size()));
+    heartbeat_table_.add(kernels::heartbeat_header::packets_received, 1);
+    heartbeat_table_.add(kernels::heartbeat_header::bytes_received, static_cast<double>(got.bytes.size()));
     return outcome;
   }
 
   void add(uint32_t row, const kernels::Datagram& datagram) {
-    if (count_ == std::min(board_.rows(), kUdpBatch)) flush();
-    const auto offset = static_cast<uint32_t>(kUdpDescriptorsBytes + count_ * board_.packet_bytes());
+    if (count_ == std::min(heartbeat_table_.rows(), kUdpBatch)) flush();
+    const auto offset = static_cast<uint32_t>(kUdpDescriptorsBytes + count_ * heartbeat_table_.packet_bytes());
     UdpDescriptor descriptor(batch_.data(), count_++);
     descriptor.set<uint32_t>(udp_descriptor::offset, offset);
     descriptor.set<uint32_t>(udp_descriptor::length, static_cast<uint32_t>(datagram.bytes.size()));
@@ -141,15 +142,15 @@ class Heartbeats {
     for (uint32_t i = 0; i < sent.taken; i++) {
       const UdpDescriptor descriptor(batch_.data(), i);
       if (descriptor.get<int32_t>(udp_descriptor::result) != 0) continue;
-      board_.add(kernels::board::bytes_sent, descriptor.get<uint32_t>(udp_descriptor::length));
+      heartbeat_table_.add(kernels::heartbeat_header::bytes_sent, descriptor.get<uint32_t>(udp_descriptor::length));
     }
-    board_.add(kernels::board::packets_sent, sent.taken - sent.failed);
-    board_.add(kernels::board::packets_dropped, count_ - sent.taken + sent.failed);
+    heartbeat_table_.add(kernels::heartbeat_header::packets_sent, sent.taken - sent.failed);
+    heartbeat_table_.add(kernels::heartbeat_header::packets_dropped, count_ - sent.taken + sent.failed);
     count_ = 0;
   }
 
   UdpSocket& socket_;
-  kernels::HeartbeatBoard board_;
+  kernels::HeartbeatTable heartbeat_table_;
   uint32_t first_ip_ = 0;
   /// Descriptors, then a slot for each datagram.
   std::vector<uint8_t> batch_;

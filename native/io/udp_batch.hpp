@@ -45,7 +45,7 @@ inline constexpr size_t stride = 48;
 inline constexpr uint8_t flag_unreachable = 1;
 inline constexpr uint8_t flag_local_known = 2;
 inline constexpr uint8_t flag_taken = 4;
-inline constexpr uint8_t flag_news = 8;
+inline constexpr uint8_t flag_updates = 8;
 inline constexpr uint8_t flag_opened = 16;
 }  // namespace udp_descriptor
 

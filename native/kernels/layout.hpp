@@ -60,7 +60,7 @@
   X(outCapacity, 88) X(outCount, 92) X(need, 96) X(aliveCount, 100) X(suspectCount, 104) X(deadCount, 108)            \
   X(leftCount, 112) X(leaving, 116) X(pickCapacity, 120) X(defaultPort, 124) X(deadReclaimMs, 128)                    \
   X(leapMs, 136) X(nameDigest, 144) X(stateDigest, 148) X(journalEnd, 152) X(unread, 156) X(successor, 160)           \
-  X(predecessor, 164) X(leader, 168) X(absorbs, 172) X(changedMs, 176) X(journalOffset, 192) X(outOffset, 4288)
+  X(predecessor, 164) X(leader, 168) X(fastPath, 172) X(changedMs, 176) X(journalOffset, 192) X(outOffset, 4288)
 
 #define HEARSAY_JOURNAL(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(nameId, 12) X(accuser, 16)      \
@@ -167,9 +167,9 @@
   X(self, 64) X(restarted, 128)
 
 #define HEARSAY_MERGE_FLAG(X) \
-  X(bootstrap, 1) X(absorb, 2)
+  X(bootstrap, 1) X(fastPath, 2)
 
-#define HEARSAY_ABSORB(X) \
+#define HEARSAY_FAST_PATH(X) \
   X(pings, 1) X(fromLeader, 2) X(fromOrigin, 4) X(joins, 8) X(all, 15)
 
 #define HEARSAY_LANE(X) \
@@ -189,7 +189,7 @@
   X(STATUS, status) X(ROW_COPY, row_copy) X(MAP_RECORD, map_record) X(MAP_LIMIT, map_limit)                              \
   X(MESSAGE, message) X(EXT, ext) X(REJECT, reject) X(PROFILE, profile) X(NEED, need) X(CHANGE_KIND, change_kind)     \
   X(CHANGE_FLAG, change_flag) X(MERGE_FLAG, merge_flag) X(LANE, lane) X(PICK, pick) X(JOURNAL, journal)               \
-  X(EVIDENCE, evidence) X(ABSORB, absorb)
+  X(EVIDENCE, evidence) X(FAST_PATH, fast_path)
 
 // clang-format on
 

@@ -81,9 +81,9 @@ class MemberRows {
  public:
   static constexpr uint32_t kNone = 0xffffffffu;
 
-  /// What the journal says about the changes of the present call. Absorbed ones are not listed in OUT.
+  /// What the journal says about the changes of the present call. Those of the fast path are not listed in OUT.
   double now_ms = 0;
-  bool is_absorbing = false;
+  bool is_fast_merge = false;
   uint32_t accuser = 0;
 
   /// Uses an arena of `length` bytes whose header was checked. Returns false, and changes nothing, when its
@@ -270,7 +270,7 @@ class MemberRows {
       mark_changed();
       if (kind != change_kind::reap) note(kind, slot, prev_status, all_flags);
     }
-    if (is_absorbing) return;
+    if (is_fast_merge) return;
     Change& to = out_[word(table::outCount)++];
     to.kind = static_cast<uint8_t>(kind);
     to.prev_status = static_cast<uint8_t>(prev_status);
@@ -297,10 +297,10 @@ class MemberRows {
     to.slot = slot;
     to.incarnation = at.incarnation;
     to.name_id = at.name_id;
-    to.accuser = is_absorbing ? accuser : 0;
+    to.accuser = is_fast_merge ? accuser : 0;
     to.evidence = at.flags & row_flag::evidence;
     to.time_ms = now_ms;
-    if (is_absorbing) word(table::unread)++;
+    if (is_fast_merge) word(table::unread)++;
     if ((prev_status > status::suspect) != (at.status > status::suspect))
       std::memcpy(words_ + table::changedMs / 4, &now_ms, sizeof now_ms);
   }

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <span>
 
-#include "absorb.hpp"
+#include "fast_merge.hpp"
 #include "interner.hpp"
 #include "layout.hpp"
 #include "member_rows.hpp"
@@ -44,7 +44,7 @@ class MemberTable {
   uint32_t merge(double now_ms, const RecordView& view, uint32_t first, uint32_t count, uint32_t flags) {
     const bool began = rows_.begin();
     rows_.now_ms = now_ms;
-    rows_.is_absorbing = (flags & layout::merge_flag::absorb) != 0;
+    rows_.is_fast_merge = (flags & layout::merge_flag::fastPath) != 0;
     rows_.word(layout::table::outCount) = 0;
     rows_.word(layout::table::need) = layout::need::none;
     uint32_t used = 0;
@@ -57,7 +57,7 @@ class MemberTable {
         break;
       }
     }
-    rows_.is_absorbing = false;
+    rows_.is_fast_merge = false;
     rows_.end(began);
     return used;
   }
@@ -66,8 +66,8 @@ class MemberTable {
   /// was all of them.
   bool absorb(double now_ms, const RecordView& view, uint32_t first, uint32_t count, std::span<const uint8_t> ip,
               uint32_t port) {
-    return is_usual_datagram(rows_, *names_, *profiles_, view, first, count, ip, port) &&
-           merge(now_ms, view, first, count, layout::merge_flag::absorb) == count;
+    return is_common_datagram(rows_, *names_, *profiles_, view, first, count, ip, port) &&
+           merge(now_ms, view, first, count, layout::merge_flag::fastPath) == count;
   }
 
   uint32_t accuse(double now_ms, uint32_t slot, uint32_t kind, uint32_t incarnation, uint32_t evidence) {
@@ -305,9 +305,9 @@ class MemberTable {
     const bool has_accuser = record.kind == message::dead && view.is_inside(record.from_offset, record.from_length);
     const auto accuser = has_accuser ? view.bytes(record.from_offset, record.from_length) : decltype(name){};
     if (same_bytes(accuser, name)) claim = status::left;
-    if (rows_.is_absorbing) {
+    if (rows_.is_fast_merge) {
       rows_.accuser = has_accuser ? names_->lookup(accuser.data(), accuser.size()) : 0;
-      if (!is_usual_update(rows_, *profiles_, view, record, claim, slot)) return need::engine;
+      if (!is_common_update(rows_, *profiles_, view, record, claim, slot)) return need::engine;
     }
     if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
     if (slot != MemberRows::kNone) accuse_row(now_ms, slot, claim, record.number, index, record.ext);

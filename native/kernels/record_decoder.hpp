@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <cstring>
 
+#include "common_form.hpp"
 #include "layout.hpp"
 #include "msgpack.hpp"
-#include "usual_form.hpp"
 
 namespace hearsay {
 
@@ -36,9 +36,9 @@ class RecordDecoder {
   /// record must be zero except for kind and packet number. Returns 0 or a REJECT code; then the record
   /// contains garbage.
   uint32_t decode(uint32_t kind, uint32_t at, uint32_t end, uint8_t* target) {
-    UsualForm usual(base_, at, end);
-    if (usual.read(kind, target)) {
-      pos = usual.pos();
+    CommonForm common(base_, at, end);
+    if (common.read(kind, target)) {
+      pos = common.pos();
       return layout::reject::none;
     }
     algo = 0;

@@ -35,7 +35,7 @@ const OPAQUE: Readonly<Record<string, string>> = {
   Keyring: 'The encryption keys of an engine. Programs set the option `keys` instead.',
   NonceSource: 'The source of encryption nonces, which hearsay supplies.',
   Stopwatch: 'The clock that times the calls of layers, which hearsay supplies.',
-  HeartbeatKeeper: 'The heartbeat offload of the native socket, which hearsay supplies.',
+  HeartbeatOffload: 'The heartbeat offload of the native socket, which hearsay supplies.',
   MemberLog: 'The log of changes to the member table, which hearsay supplies.',
   NativeUdpConstructor: "The addon's UDP socket, which hearsay supplies.",
 };

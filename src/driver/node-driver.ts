@@ -1,6 +1,6 @@
 import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import { HeartbeatBoard, ONE_ROW } from '../transport/heartbeat-board.ts';
+import { HeartbeatTable, ONE_ROW } from '../transport/heartbeat-table.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { LINK } from '../wire/link.ts';
@@ -34,7 +34,7 @@ export class NodeDriver {
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
   /** Only for a node whose sockets handle no heartbeats: in the simulator, and with a program's own transport. */
-  readonly #board: HeartbeatBoard | undefined;
+  readonly #heartbeatTable: HeartbeatTable | undefined;
   readonly #stopHeartbeats: (() => void) | undefined;
   /** The time of the last wakeAt() call. */
   #dueMs: number | undefined;
@@ -46,21 +46,21 @@ export class NodeDriver {
     this.#world = world;
     this.#streamBytesMax = streamBytesMax;
     if (engine.config.heartbeats !== undefined || engine.config.ringIntervalMs === 0) return;
-    const board = new HeartbeatBoard(ONE_ROW);
+    const heartbeatTable = new HeartbeatTable(ONE_ROW);
     const send = (_: number, to: Address, packet: Uint8Array): void => {
       world.send(to, packet);
       world.flush();
     };
-    this.#board = board;
-    this.#stopHeartbeats = board.run(world, send, () => this.onAlarm(board));
-    engine.useKeeper(board.keeper(0));
+    this.#heartbeatTable = heartbeatTable;
+    this.#stopHeartbeats = heartbeatTable.run(world, send, () => this.onAlarm(heartbeatTable));
+    engine.useKeeper(heartbeatTable.keeper(0));
   }
 
-  /** A board with one row has missed a heartbeat, or was tended late. */
-  onAlarm(board: HeartbeatBoard): void {
+  /** A heartbeat table with one row has missed a heartbeat, or was polled late. */
+  onAlarm(heartbeatTable: HeartbeatTable): void {
     this.turn((nowMs) => {
-      board.endSilence(0, nowMs);
-      this.engine.handleSilence(nowMs, Math.min(nowMs, board.alarmMs));
+      heartbeatTable.endSilence(0, nowMs);
+      this.engine.handleSilence(nowMs, Math.min(nowMs, heartbeatTable.alarmMs));
     });
   }
 
@@ -97,7 +97,7 @@ export class NodeDriver {
   addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;
     if (content) this.engine.addOpenedPacket(nowMs, from, bytes, content);
-    else if (!this.#board?.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
+    else if (!this.#heartbeatTable?.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
   }
 
   /** Handles the datagrams from addPacket(). */

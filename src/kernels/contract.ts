@@ -70,11 +70,11 @@ export const MERGE_FLAG = {
   /** The record is our own start or metadata update, so it needs no refutation (protocol §9.2 step 9). */
   bootstrap: 1,
   /** The call of absorb(). It stops with NEED.engine before a record that needs a decision. */
-  absorb: 2,
+  fastPath: 2,
 } as const;
 
-/** What the table and the addon's socket may finish without the engine: the bits of TABLE.absorbs. */
-export const ABSORB = {
+/** What the table and the addon's socket may finish without the engine: the bits of TABLE.fastPath. */
+export const FAST_PATH = {
   /** Pings from which the engine would learn nothing. */
   pings: 1,
   /** Updates from our slice leader, and those that their origin sends. */
@@ -215,9 +215,9 @@ export interface MemberTable extends Kernel {
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
   /**
-   * Merges the records of one datagram as far as they need no decision (js/absorb.ts), and returns true when that was
-   * all of them. Otherwise pass the whole datagram to merge(). Its changes are only in the journal, where TABLE.unread
-   * counts them. The engine acts on them before it calls anything else.
+   * Merges the records of one datagram as far as they need no decision (js/fast-merge.ts), and returns true when that
+   * was all of them. Otherwise pass the whole datagram to merge(). Its changes are only in the journal, where
+   * TABLE.unread counts them. The engine acts on them before it calls anything else.
    */
   absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean;
 

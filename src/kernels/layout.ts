@@ -182,7 +182,7 @@ export const TABLE = {
   successor: 160, // the three watched members, each as slot + 1 or 0. Written by the engine
   predecessor: 164,
   leader: 168,
-  absorbs: 172, // ABSORB bits. Written by the engine
+  fastPath: 172, // FAST_PATH bits. Written by the engine
   changedMs: 176, // f64: when a living member last joined, failed or left
   journalOffset: 192,
   outOffset: 4288,

@@ -28,7 +28,7 @@ export interface LoadNode extends NodeView {
   /** The entries of the table's journal before this one were counted. */
   journalRead: number;
   /** True when the socket has finished a datagram on which the engine has not acted yet. */
-  hasNews: boolean;
+  hasUpdates: boolean;
   packetsBefore: number;
   bytesBefore: number;
 }

@@ -2,7 +2,7 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { FailedMembers } from '../driver/failed-members.ts';
 import { localJobs } from '../driver/local-jobs.ts';
 import { NodeDriver } from '../driver/node-driver.ts';
-import { acquaintLike } from '../kernels/arenas/acquaint.ts';
+import { preloadMembersLike } from '../kernels/arenas/preload-members.ts';
 import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import { broadcast } from '../layers/broadcast/index.ts';
@@ -12,8 +12,8 @@ import { sealOptionsOf } from '../protocol/base/derived.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import { GossipEngine } from '../protocol/engine.ts';
 import { busyPauseMs } from '../protocol/fast/two-hop.ts';
-import { HeartbeatBoard } from '../transport/heartbeat-board.ts';
-import { tendByTimer } from '../transport/heartbeat-timer.ts';
+import { HeartbeatTable } from '../transport/heartbeat-table.ts';
+import { pollByTimer } from '../transport/heartbeat-timer.ts';
 import type { PacketHandlers } from '../transport/packet-socket.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
@@ -47,7 +47,7 @@ export class LoadThread {
   /** By index among the nodes of all threads. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
-  readonly #heartbeats: HeartbeatBoard;
+  readonly #heartbeats: HeartbeatTable;
   readonly #progress: ThreadProgress;
   #lagMs = 0;
   #mayHaveSilences = false;
@@ -89,7 +89,7 @@ export class LoadThread {
     );
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#now());
-    this.#heartbeats = new HeartbeatBoard({
+    this.#heartbeats = new HeartbeatTable({
       rows: input.nodes,
       packetBytes: HEARTBEAT_BYTES,
       firstIp: FIRST_IP,
@@ -134,14 +134,14 @@ export class LoadThread {
     const heartbeats = { board: this.#heartbeats, now: () => this.#now(), alarm };
     this.#heartbeats.setClock(this.#time.nowMs);
     if (this.#sockets.shared) this.#sockets.shared.keepHeartbeats(heartbeats);
-    else this.#stopHeartbeats = tendByTimer(heartbeats, (index, to, packet) => this.#world?.send(index, to, packet));
+    else this.#stopHeartbeats = pollByTimer(heartbeats, (index, to, packet) => this.#world?.send(index, to, packet));
   }
 
   /** Creates the engine and the driver for a start or restart of a node. */
   #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
     this.#world ??= this.#makeWorld(kernels);
-    this.#sockets.shared?.absorbInto(index, kernels.table, addonSeal(sealOptionsOf(engine.config, kernels)));
+    this.#sockets.shared?.useFastPath(index, kernels.table, addonSeal(sealOptionsOf(engine.config, kernels)));
     return {
       index,
       pausedUntilMs: 0,
@@ -157,7 +157,7 @@ export class LoadThread {
       journalRead: 0,
       viewSize: 0,
       digest: 0,
-      hasNews: false,
+      hasUpdates: false,
       packetsBefore: 0,
       bytesBefore: 0,
     };
@@ -201,7 +201,7 @@ export class LoadThread {
    * table. This takes long, so the clock of the nodes is paused until go(), and none of their timers is
    * late.
    */
-  acquaint(): void {
+  preloadMembers(): void {
     const [first, ...others] = this.#nodes;
     if (!first) return;
     const { nodes, zones } = this.#input;
@@ -216,7 +216,7 @@ export class LoadThread {
     while (first.engine.pollEvent()) {
       // Nobody needs to hear that it knows all others.
     }
-    acquaintLike(
+    preloadMembersLike(
       first.kernels,
       others.map(({ kernels }) => kernels),
     );
@@ -369,7 +369,7 @@ export class LoadThread {
         const to = index ?? (localIp ? indexOf(localIp) : -1);
         if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck)) this.#receive(from, bytes, to);
       },
-      news: (localIp) => this.#onNews(localIp ? indexOf(localIp) : -1),
+      updates: (localIp) => this.#onUpdates(localIp ? indexOf(localIp) : -1),
       turn: () => this.#turn(),
       error: () => undefined,
     };
@@ -381,9 +381,9 @@ export class LoadThread {
     return this.#packetsMs;
   }
 
-  #onNews(index: number): void {
+  #onUpdates(index: number): void {
     this.#readJournal(index, this.#arrivalMs());
-    this.#scheduler.onNews(this.#arrivalMs(), this.#byIndex[index] as LoadNode);
+    this.#scheduler.onUpdates(this.#arrivalMs(), this.#byIndex[index] as LoadNode);
   }
 
   #readJournal(index: number, nowMs: number): void {

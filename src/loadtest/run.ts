@@ -73,8 +73,8 @@ const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal kills spare nodes so often, each time one for so many of the others. A smaller cluster has none, because
- * failed members count against the majority that confirms the next death.
+ * The rehearsal kills spare nodes so often, each time one for so many of the others. A smaller cluster has none,
+ * because failed members count against the majority that confirms the next death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -276,12 +276,12 @@ class LoadFleet implements Stage {
       this.#phase = 'joining';
       await this.joinAll(JOIN_MS);
     } else {
-      this.#phase = 'making acquainted';
+      this.#phase = 'preloading members';
       // This shows the phase, which may be long. The trace begins after it.
       await this.#observe();
       this.#trace.length = 0;
       const fromMs = performance.now();
-      await this.#sendAllAndWait({ kind: 'acquaint' });
+      await this.#sendAllAndWait({ kind: 'preloadMembers' });
       this.#sendAll({ kind: 'go' });
       this.#joinMs = performance.now() - fromMs;
     }

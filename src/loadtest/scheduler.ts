@@ -52,14 +52,14 @@ export class Scheduler {
   }
 
   /** The socket has finished a datagram for the node. */
-  onNews(nowMs: number, node: LoadNode): void {
-    node.hasNews = true;
+  onUpdates(nowMs: number, node: LoadNode): void {
+    node.hasUpdates = true;
     this.#plan(node, node.isLeader ? nowMs : nowMs + SETTLE_MS);
   }
 
   /** Lets a node act on its journal, and read the packets that came during its pause. */
   deliver(node: LoadNode): void {
-    if (!node.hasNews && node.pausedUntilMs === 0) return;
+    if (!node.hasUpdates && node.pausedUntilMs === 0) return;
     this.#collect(node);
     this.handleCollected();
   }
@@ -116,7 +116,7 @@ export class Scheduler {
   #collect(node: LoadNode): void {
     if (node !== this.#collecting) this.handleCollected();
     this.#collecting = node;
-    node.hasNews = false;
+    node.hasUpdates = false;
     if (node.pausedUntilMs === 0) return;
     node.pausedUntilMs = 0;
     for (const { from, bytes } of node.held.splice(0)) node.driver.addPacket(from, bytes);

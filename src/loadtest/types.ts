@@ -50,7 +50,7 @@ export type Fault =
 export type ToThread =
   | { readonly kind: 'ports'; readonly ports: readonly number[] }
   | { readonly kind: 'join'; readonly seeds: readonly number[]; readonly atOnce: number }
-  | { readonly kind: 'acquaint' }
+  | { readonly kind: 'preloadMembers' }
   | { readonly kind: 'go' }
   | { readonly kind: 'kill'; readonly nodes: readonly number[]; readonly atMs: number }
   | { readonly kind: 'restart'; readonly nodes: readonly number[]; readonly seed: number }

@@ -15,8 +15,8 @@ const handle = async (message: ToThread): Promise<void> => {
       thread.start(message.ports);
       post({ kind: 'ready' });
       break;
-    case 'acquaint':
-      thread.acquaint();
+    case 'preloadMembers':
+      thread.preloadMembers();
       post({ kind: 'ready' });
       break;
     case 'go':

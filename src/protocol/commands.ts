@@ -2,13 +2,13 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
-import type { Walk } from './detector/walk.ts';
+import type { RoundRobin } from './detector/round-robin.ts';
 import type { Layers } from './layer-runner/layers.ts';
 import { type Cause, causeOf } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
-import type { Mail } from './packets/mail.ts';
 import { type Outbox, SEND } from './packets/outbox.ts';
+import type { Unicast } from './packets/unicast.ts';
 import type { NameClaim } from './probe/name-claim.ts';
 import type { Pings } from './probe/pings.ts';
 import type { PushPull } from './sync/push-pull.ts';
@@ -21,10 +21,10 @@ export interface CommandParts {
   readonly nameClaim: NameClaim;
   readonly direct: DirectUpdates;
   readonly outbox: Outbox;
-  readonly walk: Walk;
+  readonly roundRobin: RoundRobin;
   readonly pushPull: PushPull;
   readonly pings: Pings;
-  readonly mail: Mail;
+  readonly unicast: Unicast;
   readonly layers: Layers;
 }
 
@@ -132,7 +132,7 @@ export class Commands {
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
     // The wrapping protects against replay only with keys. Without them the longest messages go plain.
-    const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.mail.limit(reliable);
+    const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;
     const wrapping = wrapped ? wrapped.length - payload.length : 0;
@@ -142,7 +142,7 @@ export class Commands {
         this.#parts.layers.written(this.#context.timers.nowMs, slot, () => finish(undefined));
       else finish(problem);
     };
-    this.#parts.mail.send(nowMs, type, address, slot, wrapped ?? payload, { isReliable: reliable, done, wrapping });
+    this.#parts.unicast.send(nowMs, type, address, slot, wrapped ?? payload, { isReliable: reliable, done, wrapping });
     this.#lastRequest = request;
     return request;
   }
@@ -186,7 +186,7 @@ export class Commands {
     const request = ++this.#lastRequest;
     if (this.#context.members.isSelf(slot) || this.#context.members.status(slot) > STATUS.suspect) {
       this.#done(request, false, 'only other members that are alive or suspect are probed');
-    } else this.#parts.walk.probe(slot, request);
+    } else this.#parts.roundRobin.probe(slot, request);
     return request;
   }
 

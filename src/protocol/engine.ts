@@ -1,5 +1,5 @@
 import type { EngineKernels } from '../kernels/contract.ts';
-import type { HeartbeatKeeper } from '../transport/heartbeat-keeper.ts';
+import type { HeartbeatOffload } from '../transport/heartbeat-offload.ts';
 import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
@@ -78,9 +78,9 @@ export class GossipEngine {
 
   // Events from outside
 
-  /** Call this before start() when `config.heartbeats` is not set. Without a keeper no heartbeat is sent. */
-  useKeeper(keeper: HeartbeatKeeper): void {
-    this.#parts.ring.heartbeats.keeper = keeper;
+  /** Call this before start() when `config.heartbeats` is not set. Without an offload no heartbeat is sent. */
+  useKeeper(offload: HeartbeatOffload): void {
+    this.#parts.ring.heartbeats.offload = offload;
   }
 
   /** Starts the periodic work. The engine is then the only member of its own cluster. */
@@ -99,7 +99,7 @@ export class GossipEngine {
   }
 
   /**
-   * Call this after the driver has written the member table itself (acquaintLike()). Everything that depends
+   * Call this after the driver has written the member table itself (preloadMembersLike()). Everything that depends
    * on the table is then calculated again.
    */
   tableWritten(nowMs: number): void {
@@ -186,7 +186,7 @@ export class GossipEngine {
    */
   handleUnreachable(nowMs: number, address: Address): void {
     this.#advance(nowMs);
-    this.#parts.walk.onUnreachable(nowMs, address);
+    this.#parts.roundRobin.onUnreachable(nowMs, address);
     this.#parts.responder.onUnreachable(address);
   }
 
@@ -194,7 +194,7 @@ export class GossipEngine {
   handleTimeout(nowMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.heartbeats.count();
-    this.#parts.repair.readKeeper(nowMs);
+    this.#parts.repair.readOffload(nowMs);
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
       fireTimer(this.#parts, nowMs, timer);
   }
@@ -580,7 +580,7 @@ export class GossipEngine {
     const ext = queue.isEmpty ? self.ext : 0;
     if (ext === this.#ackExt && (ext === 0 || !layers.isAckStale)) return;
     this.#ackExt = ext;
-    ring.heartbeats.keeper?.offerAck(ext === 0 ? NO_BYTES : responder.standingAck(timers.nowMs));
+    ring.heartbeats.offload?.offerAck(ext === 0 ? NO_BYTES : responder.standingAck(timers.nowMs));
   }
 
   #advance(nowMs: number): void {

@@ -9,7 +9,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
   switch (timer.kind) {
     case TIMER.probeTick:
       if (parts.context.config.phiThreshold > 0) parts.phi.tick(nowMs, lateMs);
-      else parts.walk.tick(nowMs, lateMs);
+      else parts.roundRobin.tick(nowMs, lateMs);
       parts.ring.wake(nowMs);
       parts.probing.polls.noteSize(nowMs);
       parts.ring.refreshHeartbeat(nowMs);
@@ -24,7 +24,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
     case TIMER.ringWatch:
       parts.ring.checkSuccessor(nowMs, lateMs, timer.subject === 1);
       break;
-    case TIMER.ringWalk:
+    case TIMER.ringSuccessor:
       parts.ring.probeNext();
       break;
     case TIMER.urgentNews:
@@ -42,11 +42,11 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
     case TIMER.pingEnd:
       (parts.probing.sequences.get(timer.subject) as Ping).onEnd(nowMs, lateMs);
       break;
-    case TIMER.relayNack:
+    case TIMER.indirectNack:
       parts.responder.sendNack(timer.subject);
       break;
-    case TIMER.relayEnd:
-      parts.responder.endRelay(timer.subject);
+    case TIMER.indirectEnd:
+      parts.responder.endIndirectProbe(timer.subject);
       break;
     case TIMER.suspicion:
       parts.probing.suspicions.onEnd(nowMs, timer);

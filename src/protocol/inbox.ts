@@ -10,8 +10,8 @@ import type { Ring } from './detector/ring.ts';
 import type { RingRepair } from './fast/ring-repair.ts';
 import type { Rumors } from './gossip/rumors.ts';
 import type { Layers } from './layer-runner/layers.ts';
-import type { AbsorbedChanges } from './membership/absorbed-changes.ts';
 import { SOURCE } from './membership/cause.ts';
+import type { FastMergedChanges } from './membership/fast-merged-changes.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
@@ -36,7 +36,7 @@ export interface InboxParts {
   readonly seal: PacketSeal;
   readonly gate: Gate;
   readonly membership: Membership;
-  readonly absorbed: AbsorbedChanges;
+  readonly fastMerged: FastMergedChanges;
   readonly validation: AddressValidation;
   readonly direct: DirectUpdates;
   readonly rumors: Rumors;
@@ -99,7 +99,7 @@ export class Inbox {
       this.#hasApplied = this.flush(nowMs);
     const plain = this.#parts.gate.accepts(from) ? (content ?? this.#parts.seal.open(bytes)) : undefined;
     const isPing = typeof plain === 'object' && plain[0] === MESSAGE.ping;
-    if (isPing && this.#parts.ring.heartbeats.keeper?.renew(nowMs, from, bytes, plain)) return;
+    if (isPing && this.#parts.ring.heartbeats.offload?.renew(nowMs, from, bytes, plain)) return;
     stats.packetsReceived++;
     stats.bytesReceived += bytes.length;
     if (plain === undefined) return;
@@ -116,9 +116,9 @@ export class Inbox {
     this.#pings[index] = isPing ? Uint8Array.prototype.slice.call(bytes) : undefined;
   }
 
-  /** Acts on what the table has absorbed. Call this before anything else changes the table. */
+  /** Acts on what the table has merged on the fast path. Call this before anything else changes the table. */
   catchUp(nowMs: number): void {
-    if (this.#parts.absorbed.apply(nowMs)) this.#hasApplied = true;
+    if (this.#parts.fastMerged.apply(nowMs)) this.#hasApplied = true;
   }
 
   /**
@@ -126,7 +126,7 @@ export class Inbox {
    */
   flush(nowMs: number): boolean {
     const count = this.#count;
-    const isFollowed = this.#parts.repair.readKeeper(nowMs) || count > 0 || this.#hasApplied;
+    const isFollowed = this.#parts.repair.readOffload(nowMs) || count > 0 || this.#hasApplied;
     this.#hasApplied = false;
     const { codec } = this.#context.kernels;
     // The codec stops when it is full. This can happen with honest updates when many datagrams come at once.
@@ -137,10 +137,10 @@ export class Inbox {
   }
 
   /**
-   * Lets the table absorb the datagrams from `packet` on, as the addon's socket does itself. Returns the first that
+   * Lets the table merge the datagrams from `packet` on, as the addon's socket does itself. Returns the first that
    * needs the engine.
    */
-  #absorb(nowMs: number, packet: number, end: number): number {
+  #fastMerge(nowMs: number, packet: number, end: number): number {
     const { codec, table } = this.#context.kernels;
     let next = packet;
     for (; next < end && recordCountOf(codec, next) > 0; next++) {
@@ -149,7 +149,7 @@ export class Inbox {
       if (kind !== MESSAGE.alive && kind !== MESSAGE.dead) break;
       if (!table.absorb(nowMs, codec, first, recordCountOf(codec, next), this.#froms[next] as Address)) break;
     }
-    this.#parts.absorbed.apply(nowMs);
+    this.#parts.fastMerged.apply(nowMs);
     return next;
   }
 
@@ -159,7 +159,7 @@ export class Inbox {
     const { codec } = kernels;
     const end = packetsRead(codec);
     stats.skippedParts += skippedParts(codec);
-    const start = this.#absorb(nowMs, firstPacket, end);
+    const start = this.#fastMerge(nowMs, firstPacket, end);
     if (start === end) return;
     const firstRecord = firstRecordOf(codec, start);
     let hasUpdates = false;

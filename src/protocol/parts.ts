@@ -25,8 +25,8 @@ import { Pauses } from './detector/pauses.ts';
 import type { PingPort } from './detector/ping.ts';
 import { ProbePace } from './detector/probe-pace.ts';
 import { Ring } from './detector/ring.ts';
+import { RoundRobin } from './detector/round-robin.ts';
 import { Suspicions } from './detector/suspicions.ts';
-import { Walk } from './detector/walk.ts';
 import { FastPath } from './fast/fast-path.ts';
 import { RingRepair } from './fast/ring-repair.ts';
 import { WatchTargets } from './fast/watch-targets.ts';
@@ -37,14 +37,14 @@ import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { BroadcastDelivery } from './layer-runner/broadcast-delivery.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
-import { AbsorbedChanges } from './membership/absorbed-changes.ts';
+import { FastMergedChanges } from './membership/fast-merged-changes.ts';
 import { MemberEvents } from './membership/member-events.ts';
 import { Membership, type TableWatcher } from './membership/membership.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
-import { Mail } from './packets/mail.ts';
 import { Outbox } from './packets/outbox.ts';
 import { ackSeqNo, Streams } from './packets/streams.ts';
+import { Unicast } from './packets/unicast.ts';
 import { UpdateQueue } from './packets/update-queue.ts';
 import { AddressValidation } from './probe/address-validation.ts';
 import { NameClaim } from './probe/name-claim.ts';
@@ -61,7 +61,7 @@ import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
-import { allowAbsorbing, configureTable } from './table/table-fields.ts';
+import { allowFastPath, configureTable } from './table/table-fields.ts';
 import { TableView } from './table/table-view.ts';
 import { UnverifiedMembers } from './table/unverified-members.ts';
 import { UpdateMemory } from './table/update-memory.ts';
@@ -137,7 +137,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const outbox = new Outbox(context, packetSeal, queue);
   const direct = new DirectUpdates(context, outbox);
   const gate = new Gate(context, direct);
-  const onLeader = (slot: number): void => allowAbsorbing(table, gate.absorbable(slot));
+  const onLeader = (slot: number): void => allowFastPath(table, gate.fastPathBits(slot));
   const events = new MemberEvents(context);
   const fast: FastPath | undefined =
     self.isFast || config.urgentNews
@@ -180,27 +180,28 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const ring = new Ring(probing);
   membership.accusations = new Accusations(context, checks, membership, ring.heartbeats);
   const watchTargets = new WatchTargets(probing, ring);
-  const mail = new Mail(context, outbox, streams, overheadBytes);
+  const unicast = new Unicast(context, outbox, streams, overheadBytes);
   const delivery = new BroadcastDelivery(context, rumors, (...broadcast) => layers.noteBroadcast(...broadcast));
   const carrier: LayerCarrier = {
     exchange: (slot) => pushPull.exchangeWith(timers.nowMs, slot, () => {}),
     forget: (slot) => membership.accuse(timers.nowMs, slot, MESSAGE.dead, members.incarnation(slot)),
     send: (slot, message, options) => {
       zoneTraffic?.expect(slot);
-      mail.send(timers.nowMs, MESSAGE.layer, members.address(slot), slot, message, options);
+      unicast.send(timers.nowMs, MESSAGE.layer, members.address(slot), slot, message, options);
     },
-    sendTo: (address, message, options) => mail.send(timers.nowMs, MESSAGE.layer, address, -1, message, options),
+    sendTo: (address, message, options) => unicast.send(timers.nowMs, MESSAGE.layer, address, -1, message, options),
     deliverBroadcast: (id, from, payload) => delivery.deliver(id, from, payload),
     deliverBatch: (id, from, batch) => delivery.deliverBatch(id, from, batch),
     sendPlainBroadcast: (slot, id, origin, payload) => {
       const name = bytesOf(origin);
-      mail.sendRumor(slot, {
+      unicast.sendRumor(slot, {
         id: Uint8Array.from(id, (character) => character.charCodeAt(0)),
         origin: name.length <= RUMOR_ORIGIN_BYTES_MAX ? name : new Uint8Array(0),
         payload,
       });
     },
-    sendOnSlices: (first, second) => fast?.sendShared(timers.nowMs, first && mail.tagged(first), mail.tagged(second)),
+    sendOnSlices: (first, second) =>
+      fast?.sendShared(timers.nowMs, first && unicast.tagged(first), unicast.tagged(second)),
     setChecksum: (id, checksum) => repair.setChecksum(timers.nowMs, id, checksum),
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),
   };
@@ -219,7 +220,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const pings = new Pings(context, outbox, sequences);
   const reconnect = new Reconnect(context, membership, direct, pings, pushPull);
   responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
-  const walk = new Walk(probing, layers, ring);
+  const roundRobin = new RoundRobin(probing, layers, ring);
   const nameClaim = new NameClaim(probing, (nowMs) => pushPull.onJoined(nowMs));
   const moves = new Moves(context, membership, pings, pushPull);
   membership.nameConflicts.watcher = {
@@ -233,8 +234,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     fast?.leaders.forget();
   };
   const onChange = (nowMs: number, slot: number): void => {
-    // The ring does not watch this member, so the walk must.
-    if (members.isUsed(slot) && !areBothFast(context, slot)) pace.disturb(nowMs);
+    // The ring does not watch this member, so round-robin probes must.
+    if (members.isUsed(slot) && !areBothFast(context, slot)) pace.resume(nowMs);
     ring.onMemberChange(nowMs, slot);
     fast?.onMemberChange(nowMs, slot);
   };
@@ -251,8 +252,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
-      // A cut leaves the worst health score, at which the ring waits seconds for a heartbeat. The cut is over, so on the
-      // ring only this refutation counts.
+      // A cut leaves the worst health score, at which the ring waits seconds for a heartbeat. The cut is over, so on
+      // the ring only this refutation counts.
       context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);
@@ -260,17 +261,17 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
   };
   membership.watch(watcher);
-  const absorbed = new AbsorbedChanges({ context, updates, urgent, events, suspicions, watcher });
+  const fastMerged = new FastMergedChanges({ context, updates, urgent, events, suspicions, watcher });
   onLeader(-1);
   unverified.onFlood(() => {
     forgetPlaces();
-    // Invented members may have filled the table. Ask for the real ones that we missed.
+    // Spoofed members may have filled the table. Ask for the real ones that we missed.
     if (unverified.isFlooded && stats.refusedByMembersMax > 0) pushPull.planRepairExchanges(timers.nowMs, MISSED_MS);
   });
   const validation = new AddressValidation(context, membership, outbox, sequences);
   const inbox = new Inbox({
     context,
-    absorbed,
+    fastMerged,
     validation,
     seal: packetSeal,
     gate,
@@ -289,10 +290,10 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     nameClaim,
     direct,
     outbox,
-    walk,
+    roundRobin,
     pushPull,
     pings,
-    mail,
+    unicast,
     layers,
   });
   return {
@@ -305,7 +306,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     streams,
     pauses,
     phi,
-    walk,
+    roundRobin,
     // All others.
     acceptor,
     awareness,

@@ -3,7 +3,7 @@ import type { MapDriver } from '../driver/map-driver.ts';
 import { NodeDriver } from '../driver/node-driver.ts';
 import { Rejoiner } from '../driver/rejoiner.ts';
 import type { Seeds } from '../driver/seed-watch.ts';
-import { acquaint } from '../kernels/arenas/acquaint.ts';
+import { preloadMembers } from '../kernels/arenas/preload-members.ts';
 import { TABLE } from '../kernels/layout.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
@@ -286,7 +286,7 @@ export class Simulation {
    * and has no update to pass on.
    */
   acquaint(): void {
-    acquaint(this.up.map(({ kernels }) => kernels));
+    preloadMembers(this.up.map(({ kernels }) => kernels));
     // An engine with zones has to read them again.
     if (this.#hasZones) for (const { driver, engine } of this.up) driver.turn((nowMs) => engine.tableWritten(nowMs));
     this.#agreement.reset();
@@ -355,8 +355,9 @@ export class Simulation {
   }
 
   /**
-   * Lets the present nodes share this many cores, or a fraction of one. Each turn of an engine, each packet and each write
-   * to a stream then takes time, in which the other nodes wait. Change `cores` of the result to overload the cluster.
+   * Lets the present nodes share this many cores, or a fraction of one. Each turn of an engine, each packet and each
+   * write to a stream then takes time, in which the other nodes wait. Change `cores` of the result to overload the
+   * cluster.
    */
   shareCpu(cores: number): CpuBudget {
     if (!(cores > 0)) throw new HearsayError('ERR_ARGUMENT_INVALID', `cores: expected a number above 0, got ${cores}`);

@@ -1,9 +1,9 @@
-// The memory of a heartbeat board, as byte offsets: a header, the time of each row's next heartbeat, the time by
-// which each row expects one, then the rows. native/kernels/heartbeat_board.hpp has the same numbers.
+// The memory of a heartbeat table, as byte offsets: a header, the time of each row's next heartbeat, the time by
+// which each row expects one, then the rows. native/kernels/heartbeat_table.hpp has the same numbers.
 
 /** All fields are doubles. */
-export const BOARD = {
-  /** The board's time is that of the monotonic clock minus `originMs`, or `stoppedMs` when that is finite. */
+export const HEARTBEAT_HEADER = {
+  /** The heartbeat table's time is that of the monotonic clock minus `originMs`, or `stoppedMs` when that is finite. */
   originMs: 0,
   stoppedMs: 8,
   /** Shortest time between two calls of tend(), and the time of the next one. */

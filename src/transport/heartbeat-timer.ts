@@ -1,13 +1,13 @@
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
-import type { HeartbeatBoard } from './heartbeat-board.ts';
+import type { HeartbeatTable } from './heartbeat-table.ts';
 
-/** A board, and its owner. */
+/** A heartbeat table, and its owner. */
 export interface Heartbeats {
-  readonly board: HeartbeatBoard;
+  readonly board: HeartbeatTable;
   /** The clock of the engines, in whole ms. */
   now(): number;
-  /** See HeartbeatBoard.tend(). It is repeated until endSilence() has been called for each overdue row. */
+  /** See HeartbeatTable.tend(). It is repeated until endSilence() has been called for each overdue row. */
   alarm(): void;
 }
 
@@ -16,10 +16,10 @@ const afterUnreferenced: Clock['after'] = (ms, run) => {
   return () => clearTimeout(timer);
 };
 
-/** Runs a board for sockets of node:dgram, as the addon's socket does itself. Returns the function that stops it. */
-export function tendByTimer(
-  { board, now, alarm }: Heartbeats,
+/** Runs a heartbeat table for node:dgram, as the addon's socket does itself. Returns the function that stops it. */
+export function pollByTimer(
+  { board: heartbeatTable, now, alarm }: Heartbeats,
   send: (row: number, to: Address, packet: Uint8Array) => void,
 ): () => void {
-  return board.run({ now, after: afterUnreferenced }, send, alarm);
+  return heartbeatTable.run({ now, after: afterUnreferenced }, send, alarm);
 }

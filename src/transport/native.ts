@@ -11,11 +11,14 @@ export interface NativeUdpSocket {
   errors(ring: Uint8Array): number;
   /** With 1, also reports when sending is possible. */
   watch(writable: number): number;
-  /** Runs the heartbeat board in this memory (heartbeat-layout.ts). Only once. */
+  /** Runs the heartbeat table in this memory (heartbeat-layout.ts). Only once. */
   keepHeartbeats(memory: Uint8Array, rows: number, packetBytes: number, firstIp: number): void;
-  /** Sets the board's timer again. */
+  /** Sets the heartbeat table's timer again. */
   planHeartbeats(): void;
-  /** From now on receive() finishes the usual datagrams of this row of the board. `table` is a handle of the addon. */
+  /**
+   * From now on receive() finishes common datagrams of this row of the heartbeat table. `table` is a handle of the
+   * addon.
+   */
   useTable(row: number, table: object): void;
   /**
    * How those are sealed. null: without a key. With a cipher that is not the addon's, none is finished. Pings are

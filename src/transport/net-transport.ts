@@ -2,7 +2,7 @@ import type { MemberTable } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
-import { type Heartbeats, tendByTimer } from './heartbeat-timer.ts';
+import { type Heartbeats, pollByTimer } from './heartbeat-timer.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
@@ -127,21 +127,21 @@ export class NetTransport implements Transport {
   }
 
   /**
-   * From now on sends and takes the heartbeats of this board, which has one row. The addon's socket also finishes
-   * the usual datagrams. Call this after start().
+   * From now on sends and takes the heartbeats of this heartbeat table, which has one row. The addon's socket also
+   * finishes common datagrams. Call this after start().
    * @internal
    */
   keepHeartbeats(
     heartbeats: Heartbeats,
-    intake?: { readonly table: MemberTable; readonly followSeal: FollowSeal },
+    fastPath?: { readonly table: MemberTable; readonly followSeal: FollowSeal },
   ): void {
     if (this.#packets instanceof BatchedSocket) {
       this.#packets.keepHeartbeats(heartbeats);
-      if (intake) this.#packets.absorbInto(0, intake.table, intake.followSeal);
+      if (fastPath) this.#packets.useFastPath(0, fastPath.table, fastPath.followSeal);
       return;
     }
     this.#heartbeats = heartbeats;
-    this.#stopHeartbeats = tendByTimer(heartbeats, (_, to, packet) => this.send(to, packet));
+    this.#stopHeartbeats = pollByTimer(heartbeats, (_, to, packet) => this.send(to, packet));
   }
 
   flush(): void {

@@ -9,7 +9,7 @@ export interface PacketHandlers {
    */
   packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined, content?: Uint8Array): void;
   /** The socket has finished a datagram itself, and the engine at this address has to act on it. */
-  news?(localIp: Uint8Array | undefined): void;
+  updates?(localIp: Uint8Array | undefined): void;
   /** Called after a batch of packet() calls. */
   turn(): void;
   /** The socket is broken, and no more packets will arrive. It stays open until close(). */

@@ -18,7 +18,7 @@ import {
 } from './packet-socket.ts';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTOR_FLAG, DESCRIPTORS_BYTES, SLOT_BYTES } from './udp-layout.ts';
 
-const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, alarm: 64, news: 128 } as const;
+const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, alarm: 64, updates: 128 } as const;
 /** Initial size for data in the send buffer. It grows when a batch needs more. */
 const SEND_BYTES_MIN = 16 * 1024;
 
@@ -106,20 +106,20 @@ export class BatchedSocket implements PacketSocket {
     return this.#stats;
   }
 
-  /** From now on the addon runs this board. Call this after open(). */
+  /** From now on the addon runs this heartbeat table. Call this after open(). */
   keepHeartbeats(heartbeats: Heartbeats): void {
-    const { board } = heartbeats;
-    const { rows, packetBytes, firstIp } = board.shape;
+    const heartbeatTable = heartbeats.board;
+    const { rows, packetBytes, firstIp } = heartbeatTable.shape;
     this.#heartbeats = heartbeats;
-    this.#socket?.keepHeartbeats(lend(board.memory.buffer as ArrayBuffer), rows, packetBytes, firstIp);
-    board.onEarlier = () => this.#socket?.planHeartbeats();
+    this.#socket?.keepHeartbeats(lend(heartbeatTable.memory.buffer as ArrayBuffer), rows, packetBytes, firstIp);
+    heartbeatTable.onEarlier = () => this.#socket?.planHeartbeats();
   }
 
   /**
-   * From now on the addon finishes the usual datagrams for this row of the board, if the table is the addon's. Call this
-   * after keepHeartbeats(), with the same seal for all rows.
+   * From now on the addon finishes common datagrams for this row of the heartbeat table, if the table is the addon's.
+   * Call this after keepHeartbeats(), with the same seal for all rows.
    */
-  absorbInto(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
+  useFastPath(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
     if (handle === undefined) return;
     this.#socket?.useTable(row, handle);
     if (this.#hasSeal) return;
@@ -224,7 +224,7 @@ export class BatchedSocket implements PacketSocket {
       return;
     }
     if ((bits & EVENT.alarm) !== 0) this.#planAlarm();
-    if ((bits & EVENT.news) !== 0) this.#handlers.turn();
+    if ((bits & EVENT.updates) !== 0) this.#handlers.turn();
     if ((bits & EVENT.refusals) !== 0) this.#drainRefusals();
     if ((bits & EVENT.writable) !== 0 && this.#blocked) {
       this.#blocked = false;
@@ -303,7 +303,7 @@ export class BatchedSocket implements PacketSocket {
   /** Delivers one datagram and returns its length. */
   #deliver({ bytes, view }: Ring, at: number): number {
     const flags = view.getUint8(at + DESCRIPTOR.flags);
-    if ((flags & DESCRIPTOR_FLAG.news) !== 0) this.#handlers.news?.(localIpAt(bytes, at, flags));
+    if ((flags & DESCRIPTOR_FLAG.updates) !== 0) this.#handlers.updates?.(localIpAt(bytes, at, flags));
     if ((flags & DESCRIPTOR_FLAG.taken) !== 0) return 0;
     const offset = view.getUint32(at + DESCRIPTOR.offset, true);
     const length = view.getUint32(at + DESCRIPTOR.length, true);

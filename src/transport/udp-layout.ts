@@ -16,7 +16,7 @@ export const DESCRIPTOR_FLAG = {
   /** The addon has finished the datagram. */
   taken: 4,
   /** And the engine has to act on it. */
-  news: 8,
+  updates: 8,
   /** The addon has decrypted it. `result` bytes of content follow it in its slot. */
   opened: 16,
 } as const;

@@ -88,7 +88,7 @@ export const START_BYTES = 6;
 export const START_BIT = 0x8000;
 /**
  * The bit among a member's layers that says: it compares the digests in heartbeats, holds watch connections
- * and witnesses crashes (protocol §24.9, §24.10).
+ * and confirms crashes (protocol §24.9, §24.10).
  */
 export const WATCH_BIT = 0x4000;
 /**

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { grownMemberTableArena } from '../../src/kernels/arenas/member-table.ts';
 import { stateHash } from '../../src/kernels/arenas/state-hash.ts';
-import { ABSORB, type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
+import { type Arena, FAST_PATH, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
@@ -46,7 +46,7 @@ const STATUSES = [0, 0, 1, 2, 3, 255];
 class Log {
   readonly prng: Prng;
   nowMs = 0;
-  absorbed = 0;
+  fastMerged = 0;
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
@@ -153,7 +153,7 @@ function drawAbsorb(log: Log, lead: Rig) {
     prng.below(lead.table.capacity + 1),
   ]);
   words.push(
-    [TABLE.absorbs, log.chance(800) ? ABSORB.all : log.one([0, 2, 4, 7, 10])],
+    [TABLE.fastPath, log.chance(800) ? FAST_PATH.all : log.one([0, 2, 4, 7, 10])],
     [TABLE.unread, log.one([0, 0, 5, 126])],
   );
   return {
@@ -162,7 +162,7 @@ function drawAbsorb(log: Log, lead: Rig) {
       for (const [field, value] of words) rig.setWord(field, value);
       const before = rig.word(TABLE.unread);
       const isDone = rig.table.absorb(nowMs, lead.codec, 0, records.length, from);
-      if (rig === lead) log.absorbed += rig.word(TABLE.unread) - before;
+      if (rig === lead) log.fastMerged += rig.word(TABLE.unread) - before;
       return isDone;
     },
   };
@@ -319,7 +319,7 @@ function runEpisodes(
     if (need !== NEED.none && need !== NEED.engine && log.chance(60) && lead.table.capacity < 40)
       for (const rig of rigs) grow(rig, need, 4);
   }
-  expect(log.absorbed).toBeGreaterThan(operations / 500);
+  expect(log.fastMerged).toBeGreaterThan(operations / 500);
   return seen;
 }
 

@@ -47,7 +47,7 @@ describe('the scheduler of a thread', () => {
 
   it('lets a leader act on its journal at once, and others once for several datagrams', () => {
     const { nodes, scheduler, turns } = thread();
-    for (const node of [nodes[0], nodes[1], nodes[0]]) scheduler.onNews(1, node);
+    for (const node of [nodes[0], nodes[1], nodes[0]]) scheduler.onUpdates(1, node);
     scheduler.run(1, 1, false);
     expect(turns).toEqual(['1 reads ']);
     scheduler.run(100, 100, false);
@@ -58,7 +58,7 @@ describe('the scheduler of a thread', () => {
     const { nodes, scheduler, send, turns } = thread();
     scheduler.pause(nodes[0], 50);
     send(nodes[0]);
-    scheduler.onNews(0, nodes[1]);
+    scheduler.onUpdates(0, nodes[1]);
     scheduler.kill(nodes[1]);
     scheduler.run(49, 49, false);
     expect(turns).toEqual([]);

@@ -28,7 +28,7 @@ function flood() {
   const socket = open((bits) => { if (bits & 1) { while (socket.receive(ring) > 0); aim(socket.port()); socket.send(out, 8); } });
   aim(socket.port());
   socket.send(out, 8);
-  // Zeros make a heartbeat board that is always due, and always raises an alarm.
+  // Zeros make a heartbeat table that is always due, and always raises an alarm.
   socket.keepHeartbeats(new Uint8Array(1024), 1, 64, 0);
   return socket;
 }

@@ -154,7 +154,7 @@ function emptyCase(members: number): BenchCase {
 }
 
 /** Ten new records as in gossip: five members raise their incarnation, and five are suspected. */
-function newsCase(members: number): BenchCase {
+function updateCase(members: number): BenchCase {
   return knownCase('merge a packet of 10 updates', members, 10, (subject) => {
     const { codec, table } = subject;
     let changes = 0;
@@ -179,8 +179,8 @@ export const memberTableSuite: BenchSuite = {
       perMember('merge unchanged, per node state', members, (subject) => subject.mergeAll()),
     ),
     ...[256, 10_000].map(emptyCase),
-    newsCase(256),
-    newsCase(10_000),
+    updateCase(256),
+    updateCase(10_000),
     ...[16, 10_000].map((members) =>
       knownCase(
         'next probe',

@@ -15,8 +15,8 @@ import { type EngineConfig, validateConfig } from '../../protocol/base/config.ts
 import { sealOptionsOf } from '../../protocol/base/derived.ts';
 import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
-import { HeartbeatBoard, ONE_ROW } from '../../transport/heartbeat-board.ts';
-import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
+import type { HeartbeatOffload } from '../../transport/heartbeat-offload.ts';
+import { HeartbeatTable, ONE_ROW } from '../../transport/heartbeat-table.ts';
 import type { NetTransport } from '../../transport/net-transport.ts';
 import type { StreamConnection, Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
@@ -292,15 +292,18 @@ export class NodeRuntime {
     if (!this.#shared && !this.#isBatched) this.#driver.handlePackets();
   }
 
-  /** With the program's own transport the driver tends a board. */
-  #keepHeartbeats(config: EngineConfig): HeartbeatKeeper | undefined {
+  /** With the program's own transport the driver polls a heartbeat table. */
+  #keepHeartbeats(config: EngineConfig): HeartbeatOffload | undefined {
     if (this.#hooks.transport) return undefined;
-    const board = new HeartbeatBoard(ONE_ROW);
-    board.setClock(performance.now() - this.#startedMs);
-    const alarm = (): void => this.#driver.onAlarm(board);
-    const intake = { table: this.#kernels.table, followSeal: addonSeal(sealOptionsOf(config, this.#kernels)) };
-    (this.#transport as NetTransport).keepHeartbeats({ board, now: () => this.#now(), alarm }, intake);
-    return board.keeper(0);
+    const heartbeatTable = new HeartbeatTable(ONE_ROW);
+    heartbeatTable.setClock(performance.now() - this.#startedMs);
+    const alarm = (): void => this.#driver.onAlarm(heartbeatTable);
+    const fastPath = { table: this.#kernels.table, followSeal: addonSeal(sealOptionsOf(config, this.#kernels)) };
+    (this.#transport as NetTransport).keepHeartbeats(
+      { board: heartbeatTable, now: () => this.#now(), alarm },
+      fastPath,
+    );
+    return heartbeatTable.keeper(0);
   }
 
   #world(): NodeWorld {
@@ -420,7 +423,8 @@ export class NodeRuntime {
     if (this.#events.length === 0) return;
     const events = this.#events;
     this.#events = [];
-    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not stop the clock.
+    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not stop the
+    // clock.
     this.#outbox.push(events);
     this.#operatorWarnings.noteDropped(this.#outbox.stats.messagesDropped);
   }

@@ -20,9 +20,9 @@ export class MemberRows {
   u32!: Uint32Array;
   f64!: Float64Array;
   sections!: MemberTableSections;
-  /** What the journal says about the changes of the present call. Absorbed ones are not listed in OUT. */
+  /** What the journal says about the changes of the present call. Those of the fast path are not listed in OUT. */
   nowMs = 0;
-  isAbsorbing = false;
+  isFastMerge = false;
   accuser = 0;
   #order = 0;
   #slotOf = 0;
@@ -203,7 +203,7 @@ export class MemberRows {
       this.markChanged();
       if (kind !== CHANGE_KIND.reap) this.note(kind, slot, prevStatus, allFlags);
     }
-    if (this.isAbsorbing) return;
+    if (this.isFastMerge) return;
     const count = this.word(TABLE.outCount);
     const to = this.sections.outOffset + count * CHANGE.stride;
     u8[to + CHANGE.kind] = kind;
@@ -233,11 +233,11 @@ export class MemberRows {
     this.setWord(to + JOURNAL.slot, slot);
     this.setWord(to + JOURNAL.incarnation, this.word(at + ROW.incarnation));
     this.setWord(to + JOURNAL.nameId, this.word(at + ROW.nameId));
-    this.setWord(to + JOURNAL.accuser, this.isAbsorbing ? this.accuser : 0);
+    this.setWord(to + JOURNAL.accuser, this.isFastMerge ? this.accuser : 0);
     this.setWord(to + JOURNAL.evidence, (u8[at + ROW.flags] as number) & ROW_FLAG.evidence);
     f64[(to + JOURNAL.timeMs) >>> 3] = this.nowMs;
     this.setWord(TABLE.journalEnd, end + 1);
-    if (this.isAbsorbing) this.setWord(TABLE.unread, this.word(TABLE.unread) + 1);
+    if (this.isFastMerge) this.setWord(TABLE.unread, this.word(TABLE.unread) + 1);
     if (prevStatus > STATUS.suspect !== status > STATUS.suspect) f64[TABLE.changedMs >>> 3] = this.nowMs;
   }
 

@@ -22,8 +22,8 @@ import {
   type PacketCodec,
 } from '../contract.ts';
 import { CROWDED, NO_RECORD, RECORD, RECORD_FLAG, ROW, ROW_FLAG, TABLE } from '../layout.ts';
-import { isUsualDatagram, isUsualUpdate } from './absorb.ts';
 import { encodeChange } from './change-encoder.ts';
+import { isCommonDatagram, isCommonUpdate } from './fast-merge.ts';
 import type { JsInterner } from './interner.ts';
 import { isOlder, MemberOrder } from './member-order.ts';
 import { MemberRows } from './member-rows.ts';
@@ -99,7 +99,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const rows = this.#rows;
     const began = rows.begin();
     rows.nowMs = nowMs;
-    rows.isAbsorbing = (flags & MERGE_FLAG.absorb) !== 0;
+    rows.isFastMerge = (flags & MERGE_FLAG.fastPath) !== 0;
     rows.setWord(TABLE.outCount, 0);
     rows.setWord(TABLE.need, NEED.none);
     let used = 0;
@@ -110,14 +110,14 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         break;
       }
     }
-    rows.isAbsorbing = false;
+    rows.isFastMerge = false;
     rows.end(began);
     return used;
   }
 
   absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean {
-    const isUsual = isUsualDatagram(this.#rows, this, codec, first, count, from);
-    return isUsual && this.merge(nowMs, codec, first, count, MERGE_FLAG.absorb) === count;
+    const isCommon = isCommonDatagram(this.#rows, this, codec, first, count, from);
+    return isCommon && this.merge(nowMs, codec, first, count, MERGE_FLAG.fastPath) === count;
   }
 
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence = 0): number {
@@ -233,9 +233,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const hasAccuser = u8[at + RECORD.kind] === MESSAGE.dead && fromOffset + fromLength <= u8.length;
     if (hasAccuser && fromLength === nameLength && sameBytes(u8, fromOffset, u8, nameOffset, nameLength))
       status = STATUS.left;
-    if (rows.isAbsorbing) {
+    if (rows.isFastMerge) {
       rows.accuser = hasAccuser ? this.names.lookupAt(u8, fromOffset, fromLength) : 0;
-      if (!isUsualUpdate(rows, this.profiles, codec, at, status, slot)) return NEED.engine;
+      if (!isCommonUpdate(rows, this.profiles, codec, at, status, slot)) return NEED.engine;
     }
     if (status === STATUS.alive) return this.#applyAlive(nowMs, codec, index, slot, flags);
     const evidence = codec.u32[(at + RECORD.ext) >>> 2] as number;

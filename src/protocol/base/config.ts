@@ -1,4 +1,4 @@
-import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
+import type { HeartbeatOffload } from '../../transport/heartbeat-offload.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
@@ -107,7 +107,7 @@ export interface EngineConfig extends TuningValues {
    */
   readonly sharesProcess: boolean;
   /** Sends and takes the heartbeats of the fast profile. Default: the driver provides one. */
-  readonly heartbeats: HeartbeatKeeper | undefined;
+  readonly heartbeats: HeartbeatOffload | undefined;
   /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }

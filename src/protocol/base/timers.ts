@@ -10,9 +10,9 @@ export const TIMER = {
   pingStep: 3,
   pingEnd: 4,
   /** A ping on behalf of another member: send the nack now. `subject` is our sequence number. */
-  relayNack: 5,
+  indirectNack: 5,
   /** A ping on behalf of another member: forget it. */
-  relayEnd: 6,
+  indirectEnd: 6,
   /** A suspicion ends; `subject` is the slot. */
   suspicion: 7,
   /** A ping to an address got no answer. */
@@ -26,7 +26,7 @@ export const TIMER = {
   /** Start of the next interval of ring probing. */
   ringTick: 13,
   /** The successor is gone: probe the next one. */
-  ringWalk: 16,
+  ringSuccessor: 16,
   /** Send urgent updates, or end the pause after them. */
   urgentNews: 17,
   /** Notify a suspect of our suspicion; `subject` is the slot. */
@@ -59,11 +59,11 @@ export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
 /** One bit for each kind of timer that other members wait for. */
 const URGENT_KINDS = [
-  TIMER.relayNack,
+  TIMER.indirectNack,
   TIMER.mergeTurn,
   TIMER.joinList,
   TIMER.ringTick,
-  TIMER.ringWalk,
+  TIMER.ringSuccessor,
   TIMER.ringWatch,
   TIMER.accusationCheck,
 ].reduce<number>((bits, kind) => bits | (1 << kind), 0);
@@ -136,7 +136,7 @@ export class Timers {
   /** Schedules a timer. Returns the token for cancel(). */
   schedule(dueMs: number, kind: TimerKind, subject: number): number {
     assert(Number.isFinite(dueMs), 'a timer needs a finite time');
-    if (((URGENT_KINDS >>> kind) & 1) !== 0) this.urge(dueMs);
+    if (((URGENT_KINDS >>> kind) & 1) !== 0) this.prioritize(dueMs);
     const rows = this.#rows;
     const isNew = this.#free === 0;
     const place = isNew ? rows.length / STRIDE : this.#free - 1;
@@ -158,7 +158,7 @@ export class Timers {
   }
 
   /** Other members wait for a timer that is due at this time. */
-  urge(dueMs: number): void {
+  prioritize(dueMs: number): void {
     if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
   }
 

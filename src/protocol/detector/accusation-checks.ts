@@ -103,10 +103,11 @@ export class AccusationChecks {
   onTimer(nowMs: number, id: number, lateMs: number): void {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
-    // A veto or a refutation proves as much as an ack. The latter may come from a member outside of the sample.
-    const isVetoed = check.poll?.vetoer !== undefined;
+    // An indirect ack or a refutation proves as much as an ack. The latter may come from a member outside of the
+    // sample.
+    const hasIndirectAck = check.poll?.ackedBy !== undefined;
     const refuted = check.accusations.find(
-      ({ slot, incarnation }) => isVetoed || members.incarnation(slot) > incarnation,
+      ({ slot, incarnation }) => hasIndirectAck || members.incarnation(slot) > incarnation,
     );
     if (refuted !== undefined) {
       this.#onAck(nowMs, id, refuted);
@@ -114,7 +115,7 @@ export class AccusationChecks {
     }
     // After a late timer the acks may be unread, or their senders as busy as we are.
     const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
-    if (check.round < ROUNDS || isLate || check.poll?.vetoMs) {
+    if (check.round < ROUNDS || isLate || check.poll?.indirectAckMs) {
       this.#nextRound(nowMs, id, check, lateMs);
       return;
     }

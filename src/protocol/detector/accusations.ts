@@ -66,7 +66,7 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Our own suspicion is long when the member looked invented.
+        // Our own suspicion is long when the member looked spoofed.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
@@ -80,7 +80,9 @@ export class Accusations implements AccusationScreen {
     this.#checks.start(nowMs);
   }
 
-  /** A member that nobody reaches does not refute, because it would die again at once. It does when a packet arrives. */
+  /**
+   * A member that nobody reaches does not refute, because it would die again at once. It does when a packet arrives.
+   */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;
     this.#heartbeats.count();

@@ -5,7 +5,7 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import type { ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { WITNESSES } from './ring-probe.ts';
+import { NACKS_NEEDED } from './ring-probe.ts';
 import { crashStepMs } from './timing.ts';
 import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 
@@ -13,12 +13,12 @@ const PINGS = 3;
 
 /**
  * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). It has crashed
- * if its host refuses witnesses too, and it answers no ping. In any other case the ring decides.
+ * if its host refuses indirect probers too, and it answers no ping. In any other case the ring decides.
  */
 export class CrashProbe extends Ping<ProbeParts> {
   readonly #poll: MajorityPoll | undefined;
-  readonly #witnesses: Ping[] = [];
-  /** The witnesses that have reported a refused connection. */
+  readonly #probers: Ping[] = [];
+  /** The probers that have reported a refused connection. */
   readonly #refused = new Set<number>();
   readonly #wanted: number;
   #stage: StageOf<typeof CRASH_PROBE> = 'pinging';
@@ -30,16 +30,16 @@ export class CrashProbe extends Ping<ProbeParts> {
     const { config, farthest, kernels, members, scope } = parts.context;
     this.endMs = this.startMs + config.fastSuspicionMs + 2 * farthest.allowanceMs(slot);
     this.#poll = parts.polls.open(this.startMs, slot, true);
-    this.#wanted = Math.min(WITNESSES, scope.aliveCount - 2);
+    this.#wanted = Math.min(NACKS_NEEDED, scope.aliveCount - 2);
     const picked = scope.sample(this.startMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, slot);
-    for (const witness of pickedSlots(kernels.table, picked)) {
-      if (!members.canWatch(witness)) continue;
+    for (const prober of pickedSlots(kernels.table, picked)) {
+      if (!members.canWatch(prober)) continue;
       const ping = new Ping(parts, slot, (isAck, evidence) => {
         if (isAck) this.end('ack');
-        else if ((evidence & EVIDENCE.crashed) !== 0) this.#refused.add(witness);
+        else if ((evidence & EVIDENCE.crashed) !== 0) this.#refused.add(prober);
       });
-      this.#witnesses.push(ping);
-      ping.viaProber(witness, true, EVIDENCE.crashed);
+      this.#probers.push(ping);
+      ping.viaProber(prober, true, EVIDENCE.crashed);
     }
     this.onStep(this.startMs, 0);
   }
@@ -57,14 +57,14 @@ export class CrashProbe extends Ping<ProbeParts> {
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
       this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);
-      membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed: true }));
+      membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isCorroborated: true }));
       membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
     } else {
       if (this.#steps++ < PINGS) {
         this.sendAlone();
         this.#poll?.send();
       }
-      context.timers.urge(nowMs + stepMs);
+      context.timers.prioritize(nowMs + stepMs);
       this.stepAt(nowMs + stepMs);
     }
   }
@@ -74,6 +74,6 @@ export class CrashProbe extends Ping<ProbeParts> {
     this.port.investigations.remove('crashProbe', this);
     this.close();
     this.#poll?.close();
-    for (const ping of this.#witnesses) ping.close();
+    for (const ping of this.#probers) ping.close();
   }
 }

@@ -1,4 +1,4 @@
-import type { Heartbeat, HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
+import type { Heartbeat, HeartbeatOffload } from '../../transport/heartbeat-offload.ts';
 import type { Address } from '../../util/address.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { encodeDigests } from '../../wire/digests.ts';
@@ -21,25 +21,25 @@ export interface Neighbour {
 /**
  * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us.
  * A heartbeat has the same bytes as the one before, until something about its sender changes. So it is
- * encoded and decoded only once. A keeper sends and takes the repeats without the engine.
+ * encoded and decoded only once. An offload sends and takes the repeats without the engine.
  */
 export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  keeper: HeartbeatKeeper | undefined;
-  /** The keys with which the keeper's datagrams were sealed and opened. */
+  offload: HeartbeatOffload | undefined;
+  /** The keys with which the offload's datagrams were sealed and opened. */
   #keys: readonly Uint8Array[] | undefined;
   #own: (Neighbour & { readonly ext: number }) | undefined;
   /** Changes with the digests in it. */
   #ownDigest = 0;
-  /** True after the keeper has listened to the present successor. */
+  /** True after the offload has listened to the present successor. */
   #isTaken = false;
-  /** True while the keeper waits longer than usual. */
+  /** True while the offload waits longer than usual. */
   #isLenient = false;
   /** What count() has counted. */
   #sent = 0;
   #taken = 0;
-  /** Lengths of the keeper's datagrams. */
+  /** Lengths of the offload's datagrams. */
   #sentBytes = 0;
   #takenBytes = 0;
   /** When the last heartbeat came, and from which member. */
@@ -51,18 +51,18 @@ export class Heartbeats {
   constructor(context: Context, outbox: Outbox) {
     this.#context = context;
     this.#outbox = outbox;
-    this.keeper = context.config.heartbeats;
+    this.offload = context.config.heartbeats;
     this.#keys = context.config.keyring?.keys;
   }
 
-  /** True when the keeper's datagrams no longer fit our capability flags or our keys. */
+  /** True when the offload's datagrams no longer fit our capability flags or our keys. */
   get isOutdated(): boolean {
     if (!this.#context.self.isFast) return false;
     const { config, self } = this.#context;
     return this.#keys !== config.keyring?.keys || (this.#own !== undefined && this.#own.ext !== self.ext);
   }
 
-  /** Has the keeper send our present heartbeat to our predecessor. */
+  /** Has the offload send our present heartbeat to our predecessor. */
   send(nowMs: number, { slot, generation }: Neighbour): void {
     const { checksums, config, members, self } = this.#context;
     let digest = members.stateDigest;
@@ -77,13 +77,13 @@ export class Heartbeats {
     const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
     // All digests change at the same moment, so a new digest keeps the phase.
-    this.keeper?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
+    this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
   }
 
   /** We have no predecessor. */
   rest(): void {
     this.#own = undefined;
-    this.keeper?.rest();
+    this.offload?.rest();
   }
 
   /** A heartbeat came from our successor. */
@@ -99,7 +99,7 @@ export class Heartbeats {
   forget(): void {
     this.#keys = this.#context.config.keyring?.keys;
     this.#own = undefined;
-    if (this.#isTaken) this.keeper?.ignore();
+    if (this.#isTaken) this.offload?.ignore();
     this.#isTaken = false;
   }
 
@@ -110,7 +110,7 @@ export class Heartbeats {
 
   /** When the last heartbeat came. */
   get heardMs(): number {
-    if (this.#isTaken && this.keeper) this.#heardMs = Math.max(this.#heardMs, this.keeper.heardMs);
+    if (this.#isTaken && this.offload) this.#heardMs = Math.max(this.#heardMs, this.offload.heardMs);
     return this.#heardMs;
   }
 
@@ -119,17 +119,17 @@ export class Heartbeats {
     return heartbeatGraceMs(this.#context.config, this.#lateness.timeoutMs(0));
   }
 
-  /** True while the keeper waits for the heartbeats of our successor. It reports only late ones. */
+  /** True while the offload waits for the heartbeats of our successor. It reports only late ones. */
   get isTaken(): boolean {
-    return this.#isTaken && this.keeper?.isListening === true;
+    return this.#isTaken && this.offload?.isListening === true;
   }
 
-  /** Accounts for what the keeper has sent and taken since the last call. */
+  /** Accounts for what the offload has sent and taken since the last call. */
   count(): void {
-    if (this.keeper === undefined) return;
+    if (this.offload === undefined) return;
     const { awareness, reachability, stats } = this.#context;
-    const { sent, taken } = this.keeper;
-    if (this.keeper.moveFinished(stats)) reachability.onPinged();
+    const { sent, taken } = this.offload;
+    if (this.offload.moveFinished(stats)) reachability.onPinged();
     // As int32: after one double, V8 would box these counters in the statistics of every engine.
     const newSent = (sent - this.#sent) | 0;
     const newTaken = (taken - this.#taken) | 0;
@@ -145,17 +145,17 @@ export class Heartbeats {
     awareness.apply(-newTaken);
     reachability.onPinged();
     if (!this.#isLenient) return;
-    // The keeper takes only heartbeats that are on time.
+    // The offload takes only heartbeats that are on time.
     for (let i = 0; i < Math.min(newTaken, ON_TIME_MAX); i++) this.#lateness.add(0);
-    this.keeper.setTimeoutMs(this.#nextTimeoutMs());
+    this.offload.setTimeoutMs(this.#nextTimeoutMs());
   }
 
-  /** From now on the keeper takes datagrams like this one, which contained the last heartbeat. */
+  /** From now on the offload takes datagrams like this one, which contained the last heartbeat. */
   listen(nowMs: number, from: Address, heartbeat: Heartbeat): void {
-    if (this.keeper === undefined) return;
+    if (this.offload === undefined) return;
     this.count();
     this.#takenBytes = heartbeat.datagram.length;
-    this.keeper.listen(heartbeat, from, nowMs, this.#nextTimeoutMs());
+    this.offload.listen(heartbeat, from, nowMs, this.#nextTimeoutMs());
     this.#isTaken = true;
   }
 

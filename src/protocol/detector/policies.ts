@@ -3,12 +3,12 @@ import type { EngineConfig } from '../base/config.ts';
 import { nackDelayMs, pushGossipRounds } from '../base/math.ts';
 import { pauseLevelOf } from '../base/self.ts';
 import { areBothFast, type Context } from '../table/context.ts';
-import { PAUSE_ALLOWANCES_MS, ringCheckMs, witnessedMs } from './timing.ts';
+import { corroboratedMs, PAUSE_ALLOWANCES_MS, ringCheckMs } from './timing.ts';
 
 /** How accusations of one member are treated. */
 export interface SuspicionPolicy {
   /** undefined: it depends on the size of the cluster and on confirmations. */
-  suspicionMs(config: EngineConfig, isOurs: boolean, isWitnessed: boolean, extraMs: number): number | undefined;
+  suspicionMs(config: EngineConfig, isOurs: boolean, isCorroborated: boolean, extraMs: number): number | undefined;
   checkMs(config: EngineConfig, sinceAnswerMs: number, sinceSilenceMs: number, isCredible: boolean): number;
   /** True when our check of another member's suspicion replaces that suspicion. */
   readonly checksFirst: boolean;
@@ -26,8 +26,8 @@ export const SWIM: SuspicionPolicy = {
  * matters only when the accuser is gone.
  */
 const RING: SuspicionPolicy = {
-  suspicionMs: (config, isOurs, isWitnessed, extraMs) =>
-    (isOurs ? 1 : 2) * (isWitnessed ? witnessedMs(config) : config.fastSuspicionMs) + extraMs,
+  suspicionMs: (config, isOurs, isCorroborated, extraMs) =>
+    (isOurs ? 1 : 2) * (isCorroborated ? corroboratedMs(config) : config.fastSuspicionMs) + extraMs,
   checkMs: ringCheckMs,
   checksFirst: true,
 };
@@ -41,8 +41,11 @@ export function allowanceMs({ farthest, members }: Context, slot: number): numbe
   return (PAUSE_ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0) + farthest.allowanceMs(slot);
 }
 
-/** How long a relay waits for the ack of a member before it sends its nack, ms. The slot is -1 for an unknown one. */
-export function relayNackMs(context: Context, slot: number): number {
+/**
+ * How long an indirect prober waits for the ack of a member before it sends its nack, ms. The slot is -1 for an unknown
+ * one.
+ */
+export function indirectNackMs(context: Context, slot: number): number {
   return nackDelayMs(
     slot >= 0 && areBothFast(context, slot) ? context.config.ringTimeoutMs : context.config.probeTimeoutMs,
   );

@@ -8,17 +8,17 @@ import { confirmingMs, confirmingStepMs, isLateOnRing, lateProbersMs, ringProbeM
 import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
 
 /** This many other members must confirm a silence or a refused connection. */
-export const WITNESSES = 2;
+export const NACKS_NEEDED = 2;
 
 type Event = EventOf<typeof RING_PROBE>;
 
 interface Ring {
-  /** The last voter that heard a member which we did not. */
+  /** The last prober that heard a member which we did not. */
   readonly lastProber: number | undefined;
-  isBeating(nowMs: number, probe: RingProbe): boolean;
+  hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
   onStreamAck(nowMs: number, probe: RingProbe): void;
-  onVeto(voter: number | undefined): void;
+  onIndirectAck(prober: number | undefined): void;
   awaitLateAck(probe: RingProbe): void;
   skip(nowMs: number, probe: RingProbe): void;
   watchAgain(nowMs: number, slot: number): void;
@@ -53,12 +53,12 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Others wait for these timers. */
   override stepAt(ms: number): void {
-    this.port.context.timers.urge(ms);
+    this.port.context.timers.prioritize(ms);
     super.stepAt(ms);
   }
 
   override endAt(ms: number): void {
-    this.port.context.timers.urge(ms);
+    this.port.context.timers.prioritize(ms);
     super.endAt(ms);
   }
 
@@ -76,7 +76,7 @@ export class RingProbe extends Ping<ProbeParts> {
   /** Pings again, directly and through indirect probers. */
   override onStep(nowMs: number, lateMs: number): void {
     const { config } = this.port.context;
-    this.port.pace.disturb(nowMs);
+    this.port.pace.resume(nowMs);
     if (!this.isCurrent()) return;
     if (this.stage === 'direct' && lateMs > config.ringTimeoutMs) {
       this.#take('overload');
@@ -92,7 +92,7 @@ export class RingProbe extends Ping<ProbeParts> {
     if (this.endMs - nowMs <= confirmingMs(config) / 2) this.#poll?.send();
     if (isConfirming) this.stepAt(nowMs + confirmingStepMs(config));
     else if (this.#mayFollowFailure) this.#ring.skip(nowMs, this);
-    if (this.#nacks < WITNESSES) this.#askProbers(nowMs);
+    if (this.#nacks < NACKS_NEEDED) this.#askProbers(nowMs);
   }
 
   /** The time of a stage is over. */
@@ -120,11 +120,11 @@ export class RingProbe extends Ping<ProbeParts> {
         break;
       }
       case 'alive':
-        this.#ring.onVeto(this.#poll?.vetoer);
+        this.#ring.onIndirectAck(this.#poll?.ackedBy);
         this.#succeed(nowMs, 0);
         break;
       case 'inconclusive':
-        this.#abstain(nowMs);
+        this.#endInconclusive(nowMs);
         break;
       default:
         this.#finish();
@@ -134,13 +134,13 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** What a stage without an ack has shown. The first that applies counts. */
   #evidence(nowMs: number): Event {
-    if (this.#poll?.vetoer !== undefined) return 'veto';
+    if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
     // Among two members there is nobody to ask.
-    const isWitnessed = this.#nacks > 0 || this.#isOnlyPeer;
-    if (this.#probersAsked > 0 && !isWitnessed) return 'no nack';
-    if (!this.port.context.config.disableTcpPings && this.#ring.isBeating(nowMs, this)) return 'heartbeats';
+    const isCorroborated = this.#nacks > 0 || this.#isOnlyPeer;
+    if (this.#probersAsked > 0 && !isCorroborated) return 'no nack';
+    if (!this.port.context.config.disableTcpPings && this.#ring.hasHeartbeats(nowMs, this)) return 'heartbeats';
     if (this.stage === 'confirming') return 'silence';
-    return isWitnessed ? 'nack' : 'no prober';
+    return isCorroborated ? 'nack' : 'no prober';
   }
 
   get #isDirect(): boolean {
@@ -201,7 +201,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /** The fault is probably ours, or the others do not know this unverified member. */
-  #abstain(nowMs: number): void {
+  #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
     // Without UDP from the start, all members would look spoofed. And round-robin probing alone, which a bad health
@@ -216,8 +216,9 @@ export class RingProbe extends Ping<ProbeParts> {
 
   #accuse(nowMs: number, poll: MajorityPoll | undefined): void {
     this.port.context.stats.ringProbesFailed++;
-    const isWitnessed = this.#nacks >= WITNESSES || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
-    this.port.suspicions.accuse(nowMs, this, isWitnessed, poll);
+    const isCorroborated =
+      this.#nacks >= NACKS_NEEDED || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
+    this.port.suspicions.accuse(nowMs, this, isCorroborated, poll);
   }
 
   /** A living member whose UDP is blocked, or whose socket is full, answers over a stream. */

@@ -1,5 +1,5 @@
 import { nextOnArc } from '../../kernels/arenas/ring-search.ts';
-import type { Heartbeat } from '../../transport/heartbeat-keeper.ts';
+import type { Heartbeat } from '../../transport/heartbeat-offload.ts';
 import type { Address } from '../../util/address.ts';
 import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
@@ -14,7 +14,7 @@ import { RingProbe } from './ring-probe.ts';
 import { AWAITS_LIST_MS } from './timing.ts';
 
 /** Maximum number of successors that are probed one after the other without a pause, when each turns out to be dead. */
-const WALK_MAX = 8;
+const SUCCESSORS_MAX = 8;
 /** So many forwarded acks in a row show that the direct path is broken. */
 const FORWARDED_MAX = 10;
 const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation: 0, distance: Infinity };
@@ -27,7 +27,7 @@ const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation
  */
 export class Ring {
   readonly heartbeats: Heartbeats;
-  /** The last voter that heard a member which we did not. It is asked first in the next probe. */
+  /** The last prober that heard a member which we did not. It is asked first in the next probe. */
   lastProber: number | undefined;
   /** The last probe that ended without an ack, and the last that only a stream answered. */
   #unanswered: RingProbe | undefined;
@@ -48,8 +48,8 @@ export class Ring {
   #heartbeatMs = 0;
   /** Acks in a row that only indirect probers have brought from the successor. */
   #forwarded = 0;
-  #walked = 0;
-  #walkToken = 0;
+  #skipped = 0;
+  #successorToken = 0;
   #tickToken = 0;
   #watchToken = 0;
 
@@ -88,7 +88,7 @@ export class Ring {
     this.start(nowMs);
   }
 
-  /** Has the keeper of heartbeats send the right ones. */
+  /** Has the heartbeat offload send the right ones. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
@@ -97,7 +97,7 @@ export class Ring {
     else this.heartbeats.send(nowMs, this.#predecessor);
   }
 
-  /** Gives the keeper of heartbeats new bytes, if their content has changed. */
+  /** Gives the heartbeat offload new bytes, if their content has changed. */
   refreshHeartbeat(nowMs: number): void {
     if (this.#context.self.isFast && this.#tickToken === 0) this.tick(nowMs);
   }
@@ -113,12 +113,12 @@ export class Ring {
     if (this.#sleeps(nowMs)) return;
     const { awareness, config } = this.#context;
     const { graceMs, heardMs, isTaken } = this.heartbeats;
-    this.#walked = 0;
+    this.#skipped = 0;
     this.#heardMs = Math.max(this.#heardMs, heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
-      // While the keeper takes the heartbeats, it reports missed ones.
+      // While the offload takes the heartbeats, it reports missed ones.
       if (!isTaken) this.watchAt(dueMs);
     } else if (lateMs > graceMs && !wasPostponed) this.watchAt(nowMs + graceMs, true);
     else {
@@ -133,8 +133,8 @@ export class Ring {
 
   /** Probes the next successor without waiting for the next interval. */
   probeNext(): void {
-    this.#walkToken = 0;
-    this.#walked++;
+    this.#successorToken = 0;
+    this.#skipped++;
     this.#probeSuccessor();
   }
 
@@ -160,7 +160,7 @@ export class Ring {
   }
 
   /** True when no heartbeat of a probed member is missing or one has come late, or when it answers only streams. */
-  isBeating(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
+  hasHeartbeats(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
     if (slot === this.#tcpOnly?.slot && generation === this.#tcpOnly.generation) return true;
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
@@ -184,8 +184,8 @@ export class Ring {
     this.watchAgain(nowMs, probe.slot);
   }
 
-  onVeto(voter: number | undefined): void {
-    this.lastProber = voter;
+  onIndirectAck(prober: number | undefined): void {
+    this.lastProber = prober;
   }
 
   /** The ack of the last unanswered probe may still come, and shows the round trip. */
@@ -224,7 +224,7 @@ export class Ring {
   /** Other heartbeats will come, or ours have another receiver or other bytes. */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
-    // The keeper would have reported a silent successor.
+    // The offload would have reported a silent successor.
     if (this.heartbeats.isTaken) this.watchAt(timers.nowMs + config.ringIntervalMs);
     this.heartbeats.forget();
     if (self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);
@@ -286,8 +286,8 @@ export class Ring {
 
   #scheduleNext(nowMs: number): void {
     const { self, timers } = this.#context;
-    if (self.isFast && this.#walked < WALK_MAX && this.#walkToken === 0)
-      this.#walkToken = timers.schedule(nowMs, TIMER.ringWalk, 0);
+    if (self.isFast && this.#skipped < SUCCESSORS_MAX && this.#successorToken === 0)
+      this.#successorToken = timers.schedule(nowMs, TIMER.ringSuccessor, 0);
   }
 
   #tickAt(ms: number): void {

@@ -58,10 +58,10 @@ export class Suspicions implements SuspicionTimers {
   }
 
   /** The probe of a living member of the ring has failed. The suspicion takes over its poll, or starts one. */
-  accuse(nowMs: number, { slot, incarnation }: Ping, isWitnessed: boolean, poll: MajorityPoll | undefined): void {
-    if (!isWitnessed) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
+  accuse(nowMs: number, { slot, incarnation }: Ping, isCorroborated: boolean, poll: MajorityPoll | undefined): void {
+    if (!isCorroborated) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
     this.#nextPoll = poll ?? this.#startPoll(nowMs, slot);
-    this.#membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed }));
+    this.#membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isCorroborated }));
     assert(this.#nextPoll === undefined, 'accusing a living member at its incarnation starts a suspicion');
   }
 
@@ -78,14 +78,14 @@ export class Suspicions implements SuspicionTimers {
     for (const running of this.#investigations.all('suspicion')) this.#check(nowMs, running);
   }
 
-  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
     // Nobody else will confirm that a spoofed member does not answer: there are too many of them.
-    const fixedMs = unverified.isLikelyFake(slot)
+    const fixedMs = unverified.isLikelySpoofed(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
-      : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isWitnessed, extraMs);
+      : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
     suspicion.isOwn = isOwn;
     const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#nextPoll };
@@ -95,7 +95,7 @@ export class Suspicions implements SuspicionTimers {
     this.#scheduleEnd(running);
     suspicionLog.began(slot, suspicion);
     stats.suspicionsStarted++;
-    if (isWitnessed) {
+    if (isCorroborated) {
       this.#checks.silenceMs = nowMs;
       this.#remind(nowMs, running);
     } else if (members.ext(slot) !== 0 && (!isOwn || suspicion.wanted > 0))
@@ -122,7 +122,7 @@ export class Suspicions implements SuspicionTimers {
     return running.suspicion;
   }
 
-  /** Repeats a witnessed suspicion to the suspect, or checks any other. */
+  /** Repeats a corroborated suspicion to the suspect, or checks any other. */
   onStep(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const running = this.#running(slot);
     if (running?.suspicion.remindToken !== token) return;
@@ -143,10 +143,10 @@ export class Suspicions implements SuspicionTimers {
     if (running?.suspicion.token !== token) return;
     const { poll } = running;
     const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
-    if (poll?.vetoer !== undefined) {
-      take(running, 'veto');
-      // The voter passes the suspicion on, and answers the next poll with the refutation.
-      this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.vetoer);
+    if (poll?.ackedBy !== undefined) {
+      take(running, 'indirect ack');
+      // The prober passes the suspicion on, and answers the next poll with the refutation.
+      this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.ackedBy);
       poll.close();
       running.poll = this.#startPoll(nowMs, slot);
       stats.verdictsDeferred++;
@@ -174,7 +174,7 @@ export class Suspicions implements SuspicionTimers {
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // A lost poll suggests that many leaders have failed too. The voters are known to be alive.
+    // A lost poll suggests that many leaders have failed too. The probers are known to be alive.
     if (evidence === 0) poll?.announce();
   }
 
@@ -184,7 +184,7 @@ export class Suspicions implements SuspicionTimers {
     let waitMs = 0;
     if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
     else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
-    return Math.max(waitMs, running.poll?.vetoMs ?? 0);
+    return Math.max(waitMs, running.poll?.indirectAckMs ?? 0);
   }
 
   /** After a pause of this process, timers are due before the socket is read. That is granted once. */
@@ -239,7 +239,7 @@ export class Suspicions implements SuspicionTimers {
     const { timers } = this.#context;
     const { deadlineMs, isOwn } = running.suspicion;
     timers.cancel(running.suspicion.token);
-    if (isOwn) timers.urge(deadlineMs);
+    if (isOwn) timers.prioritize(deadlineMs);
     running.suspicion.token = timers.schedule(deadlineMs, TIMER.suspicion, running.slot);
   }
 }

@@ -5,11 +5,11 @@ import { scaledProbeIntervalMs } from '../base/math.ts';
 /** A timer of the ring that fires this late shows that we are busy: answers may be unread. */
 export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs > config.ringTimeoutMs >> 2;
 
-/** A timer of the walk that fires this late shows that we are busy. */
-export const isLateOnWalk = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
+/** A timer of round-robin probing that fires this late shows that we are busy. */
+export const isLateOnRoundRobin = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
 
-/** The time of a probe of the walk. It grows with the health score (Lifeguard). */
-export const walkProbeMs = (config: Config, score: number): number =>
+/** The time of a round-robin probe. It grows with the health score (Lifeguard). */
+export const roundRobinProbeMs = (config: Config, score: number): number =>
   scaledProbeIntervalMs(Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1), score);
 
 /** If any packet has arrived within this time, our link is lossy, not dead. */
@@ -45,13 +45,13 @@ export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.
 export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
 /** The suspicion that follows the stage `confirming`. */
-export const witnessedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
+export const corroboratedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
 
 /** With five reminders a suspect usually learns of its suspicion even when four of five packets are lost. */
-export const reminderMs = (config: Config): number => Math.ceil(witnessedMs(config) / 5);
+export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
 
 /** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
-export const vetoMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
+export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
 /** True while the vote of a member of another zone may still be on its way, so that it is not asked again. */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;

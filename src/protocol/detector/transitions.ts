@@ -40,11 +40,12 @@ export type StageOf<Machine> = Machine extends StateMachine<infer Stage, string>
 export type EventOf<Machine> = Machine extends { transitions: readonly { event: infer Event }[] } ? Event : never;
 
 /** SWIM's probe of the next member in round-robin order (protocol §11.2). */
-export const WALK_PROBE = new StateMachine('round-robin probe', [
+export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   ['direct', 'timeout', 'indirect'],
   // The system has reported an ICMP error, so no ack can come.
   ['direct', 'unreachable', 'indirect'],
-  // Our timer is late, so the ack probably is too. Asking others would make 17 packets of 2, and the ring watches anyway.
+  // Our timer is late, so the ack probably is too. Asking others would make 17 packets of 2, and the ring watches
+  // anyway.
   ['direct', 'overload', 'inconclusive'],
   // The ack may be unread. This is granted once, or an overloaded member would never decide.
   ['indirect', 'late timer', 'deferred'],
@@ -80,7 +81,7 @@ export const RING_PROBE = new StateMachine('ring probe', [
   // The probe began among two members. A third has joined since, and has not answered either.
   ['confirming', 'no nack', 'inconclusive'],
   ['confirming', 'heartbeats', 'stream'],
-  ['confirming', 'veto', 'alive'],
+  ['confirming', 'indirect ack', 'alive'],
   ['stream', 'silence', 'suspect'],
   [ANY, 'ack', 'alive'],
   [ANY, 'outdated', 'dropped'],
@@ -103,8 +104,8 @@ export const SUSPICION = new StateMachine('suspicion', [
   ['unverified', 'timeout', 'unverified'],
   // A member of memberlist is treated as memberlist treats it.
   ['unverified', 'plain timeout', 'dead'],
-  // A voter has heard the suspect. Only the suspect can end a suspicion, so the voter passes it on.
-  ['verified', 'veto', 'verified'],
+  // A prober has heard the suspect. Only the suspect can end a suspicion, so the prober passes it on.
+  ['verified', 'indirect ack', 'verified'],
   // Refutations or votes may be unread, or on their way.
   ['verified', 'deferral', 'verified'],
   ['unverified', 'deferral', 'unverified'],
@@ -116,9 +117,9 @@ export const SUSPICION = new StateMachine('suspicion', [
 /** The majority poll that lets others believe a dead declaration without a check (protocol §12.5). */
 export const POLL = new StateMachine('majority poll', [
   ['open', 'majority', 'won'],
-  ['open', 'veto', 'vetoed'],
+  ['open', 'indirect ack', 'acked'],
   // A nack comes early, and an ack may follow.
-  ['won', 'veto', 'vetoed'],
+  ['won', 'indirect ack', 'acked'],
 ]);
 
 /** Our own check of an accusation that no majority has confirmed (protocol §12.4). */
@@ -131,4 +132,4 @@ export const CHECK = new StateMachine('check', [
   [ANY, 'outdated', 'dropped'],
 ]);
 
-export const STATE_MACHINES = [WALK_PROBE, RING_PROBE, CRASH_PROBE, SUSPICION, POLL, CHECK] as const;
+export const STATE_MACHINES = [ROUND_ROBIN_PROBE, RING_PROBE, CRASH_PROBE, SUSPICION, POLL, CHECK] as const;

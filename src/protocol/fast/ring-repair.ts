@@ -106,10 +106,10 @@ export class RingRepair {
     }
   }
 
-  /** Takes over the digest of a heartbeat that the keeper has taken. Returns false when there is no new one. */
-  readKeeper(nowMs: number): boolean {
+  /** Takes over the digest of a heartbeat that the offload has taken. Returns false when there is no new one. */
+  readOffload(nowMs: number): boolean {
     const { heartbeats, successor } = this.#parts.ring;
-    const members = heartbeats.keeper?.takeDigest();
+    const members = heartbeats.offload?.takeDigest();
     if (members === undefined || this.#theirs === undefined || this.#peer !== successor) return false;
     this.onDigests(nowMs, successor, { members, checksums: this.#theirs.checksums });
     return true;
@@ -185,8 +185,8 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all. But after a cut,
-    // which ends with our refutation, real ones look invented.
+    // Members that are not on the ring arrive by gossip, and spoofed ones should not arrive at all. But after a cut,
+    // which ends with our refutation, real ones look spoofed.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&
@@ -233,7 +233,7 @@ export class RingRepair {
     const batch = new UpdateBatch();
     for (const name of new Set(changes.map(({ subject }) => subject))) {
       const slot = members.find(bytesOf(name));
-      if (slot >= 0 && !unverified.isLikelyFake(slot)) batch.addMember(members, slot);
+      if (slot >= 0 && !unverified.isLikelySpoofed(slot)) batch.addMember(members, slot);
     }
     return batch.bytes <= 2 * this.#parts.outbox.updateCapacity ? batch : undefined;
   }

@@ -99,7 +99,7 @@ export class TwoHop {
   #tickAt(ms: number): void {
     const { timers } = this.#context;
     timers.schedule(ms, TIMER.urgentNews, 0);
-    if (!this.#leaders.isLeader) timers.urge(ms);
+    if (!this.#leaders.isLeader) timers.prioritize(ms);
   }
 
   /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */

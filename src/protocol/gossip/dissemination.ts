@@ -12,7 +12,7 @@ import type { GossipTicks } from './gossip-ticks.ts';
 import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
 
 /** How often we send the update that a member is dead when it probably never existed. */
-const LIKELY_FAKE_TRANSMITS = 3;
+const LIKELY_SPOOFED_TRANSMITS = 3;
 
 const runChange = new ChangeView();
 
@@ -54,7 +54,7 @@ export class Dissemination {
     const { config, kernels, members, unverified, timers } = this.#context;
     // Do not pass on members that may not exist. The member that hears from them announces them:
     // announceMember().
-    if (unverified.isLikelyFake(slot)) return;
+    if (unverified.isLikelySpoofed(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
     const route = this.#route(urgency);
     if (change !== undefined && this.#leaveToKernel(change, route)) return;
@@ -67,13 +67,13 @@ export class Dissemination {
     this.#stage(start, end, slot, 0, route);
   }
 
-  /** Passes on an absorbed change, unless a later one has replaced it. */
+  /** Passes on a change from the fast path, unless a later one has replaced it. */
   relayEntry(entry: JournalEntry, urgency: number): void {
     const { kernels, members, timers, unverified } = this.#context;
     const { slot, status } = entry;
     if (
       status === STATUS.alive &&
-      (unverified.isLikelyFake(slot) || this.#urgent.takeJoin(timers.nowMs, slot, urgency))
+      (unverified.isLikelySpoofed(slot) || this.#urgent.takeJoin(timers.nowMs, slot, urgency))
     )
       return;
     const route = this.#route(urgency);
@@ -90,7 +90,7 @@ export class Dissemination {
     const route = this.#route(URGENCY.passedOn);
     if (this.#needsBytes(route)) return false;
     for (let i = 0; route !== 0 && i < slots.length; i++)
-      if (!unverified.isLikelyFake(slots[i] as number)) this.#mark(runChange.of(kernels.table, first + i));
+      if (!unverified.isLikelySpoofed(slots[i] as number)) this.#mark(runChange.of(kernels.table, first + i));
     return true;
   }
 
@@ -175,11 +175,11 @@ export class Dissemination {
     this.#ticks.onQueued();
   }
 
-  /** How many transmits of an update count as made. One about an invented member is sorted after all others. */
+  /** How many transmits of an update count as made. One about a spoofed member is sorted after all others. */
   #transmitsMade(slot: number): number {
     const { config, scope, unverified } = this.#context;
-    if (!unverified.isLikelyFake(slot)) return 0;
-    return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_FAKE_TRANSMITS);
+    if (!unverified.isLikelySpoofed(slot)) return 0;
+    return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_SPOOFED_TRANSMITS);
   }
 
   /** Several relays bring each update of another zone. Their gossip about all of them would build up a backlog. */

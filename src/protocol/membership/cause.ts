@@ -47,15 +47,15 @@ export interface Cause {
    * Others have confirmed that they do not hear the member either. Then only the suspect is informed, and
    * everybody else hears of it when the member is declared dead (protocol §24.3).
    */
-  readonly isWitnessed: boolean;
+  readonly isCorroborated: boolean;
   /** EVIDENCE bits of a dead declaration. */
   readonly evidence: number;
 }
 
 /** All causes have one hidden class, so that a rare one does not deoptimize the code that applies changes. */
 export function causeOf(some: Partial<Cause>): Cause {
-  const { source = SOURCE.packets, token = 0, isWitnessed = false, evidence = 0 } = some;
-  return { source, token, isWitnessed, evidence };
+  const { source = SOURCE.packets, token = 0, isCorroborated = false, evidence = 0 } = some;
+  return { source, token, isCorroborated, evidence };
 }
 
 /** The causes of records from others, by SOURCE. */

@@ -7,8 +7,8 @@ export interface SuspicionTimers {
   get(slot: number): Suspicion | undefined;
   /** True when we have won the poll about a suspect, so that our dead declaration will be confirmed. */
   isWon(slot: number): boolean;
-  /** With `isWitnessed` only the suspect is notified, repeatedly. */
-  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void;
+  /** With `isCorroborated` only the suspect is notified, repeatedly. */
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void;
   /** Another member suspects the suspect too. Returns true when this counts, so that it should be passed on. */
   confirm(nowMs: number, slot: number, accuser: string): boolean;
   end(slot: number): Suspicion | undefined;

@@ -140,7 +140,7 @@ export class Membership {
       // When only the list of changes was full, it is empty again by now. Everything else must grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
-      // Not for packets: they can bring thousands of invented members at once.
+      // Not for packets: they can bring thousands of spoofed members at once.
       if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -256,10 +256,10 @@ export class Membership {
   onHeard(slot: number): void {
     const { members, unverified, timers } = this.#context;
     if (!unverified.isUnverified(slot)) return;
-    const wasLikelyFake = unverified.isLikelyFake(slot);
+    const wasLikelySpoofed = unverified.isLikelySpoofed(slot);
     unverified.onHeard(slot);
-    // Its join was not passed on, because it looked like one of the invented members. So do it now.
-    if (wasLikelyFake && members.status(slot) === STATUS.alive) {
+    // Its join was not passed on, because it looked like one of the spoofed members. So do it now.
+    if (wasLikelySpoofed && members.status(slot) === STATUS.alive) {
       this.#updates.announceMember(slot);
       this.#watcher.onChange(timers.nowMs, slot);
       this.#watcher.afterChanges(timers.nowMs);
@@ -289,20 +289,20 @@ export class Membership {
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
     // Skip members that are not in our scope. While we are flooded with unverified members, skip them too:
-    // the walk probes some of them separately. These may be nearly all, so go round the whole list, but only
+    // RoundRobin probes some of them separately. These may be nearly all, so go round the whole list, but only
     // once.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
-      left -= unverified.skipLikelyFakes();
-      const slot = this.#walk(nowMs);
+      left -= unverified.skipLikelySpoofed();
+      const slot = this.#nextInRound(nowMs);
       if (listedChanges(kernels.table) !== 0) this.#applyChanges(nowMs, OWN);
-      if (slot >= 0 && !unverified.isLikelyFake(slot) && scope.has(slot) && !isProbed(slot)) return slot;
+      if (slot >= 0 && !unverified.isLikelySpoofed(slot) && scope.has(slot) && !isProbed(slot)) return slot;
     }
     return -1;
   }
 
   /** One step along the probe list. It may remove members. */
-  #walk(nowMs: number): number {
+  #nextInRound(nowMs: number): number {
     const { config, kernels, suspicionLog, updateMemory } = this.#context;
     if (hasGoneMembers(kernels.table)) {
       suspicionLog.keepNames();
@@ -413,11 +413,11 @@ export class Membership {
         this.#events.onAlive(change);
         break;
       case CHANGE_KIND.suspect: {
-        this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
+        this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isCorroborated);
         // This member may not exist, or may be alive, so notify only the suspect.
-        if (unverified.isLikelyFake(slot)) {
+        if (unverified.isLikelySpoofed(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
-        } else if (!cause.isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
+        } else if (!cause.isCorroborated) this.#passOn(MESSAGE.suspect, record, change, urgency);
         this.#events.onSuspect(slot);
         break;
       }
@@ -507,7 +507,7 @@ export class Membership {
       this.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot));
       unverified.forget(slot);
     }
-    this.#walk(nowMs);
+    this.#nextInRound(nowMs);
     this.#applyChanges(nowMs, OWN);
     return members.count < before;
   }

@@ -1,4 +1,4 @@
-import { ABSORB, type PacketCodec } from '../../kernels/contract.ts';
+import { FAST_PATH, type PacketCodec } from '../../kernels/contract.ts';
 import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { MESSAGE, STATUS } from '../../wire/constants.ts';
@@ -57,17 +57,18 @@ export class Gate {
   }
 
   /**
-   * The ABSORB bits of what needs no filter(). A living member's address is allowed, so only newcomers have to be checked
-   * against the networks. The table knows no zones: it believes only a leader in our zone, which has applied the same
-   * rules as we would, and it leaves pings to the engine, which counts the traffic between zones. `leader` is a slot.
+   * The FAST_PATH bits of what needs no filter(). A living member's address is allowed, so only newcomers have to be
+   * checked against the networks. The table knows no zones: it believes only a leader in our zone, which has applied
+   * the same rules as we would, and it leaves pings to the engine, which counts the traffic between zones. `leader` is
+   * a slot.
    */
-  absorbable(leader: number): number {
+  fastPathBits(leader: number): number {
     const { config, scope, self } = this.#context;
     const hasFastPath = self.isFast && config.urgentNews && config.extensions;
     if (!hasFastPath || config.aliveFilter !== undefined || this.#masksPorts) return 0;
-    const bits = this.#isPrivate ? ABSORB.all & ~ABSORB.joins : ABSORB.all;
+    const bits = this.#isPrivate ? FAST_PATH.all & ~FAST_PATH.joins : FAST_PATH.all;
     if (!scope.isPart) return bits;
-    return leader >= 0 && scope.isNear(leader) ? bits & (ABSORB.fromLeader | ABSORB.joins) : 0;
+    return leader >= 0 && scope.isNear(leader) ? bits & (FAST_PATH.fromLeader | FAST_PATH.joins) : 0;
   }
 
   /** True when packets and streams from this address are accepted (`allowedCidrs`). Refusals are counted. */

@@ -5,7 +5,7 @@ import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import type { ProbeParts } from '../detector/parts.ts';
 import { PING_BYTES_MAX } from '../detector/ping.ts';
-import { relayNackMs } from '../detector/policies.ts';
+import { indirectNackMs } from '../detector/policies.ts';
 import { ACK_BYTES_MAX, type Layers } from '../layer-runner/layers.ts';
 import { isGone } from '../membership/member-events.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -18,18 +18,18 @@ import type { RecordView } from '../table/record-view.ts';
 /**
  * Maximum number of pings on behalf of others at the same time. More are refused, so that nobody can fill our memory.
  */
-export const RELAYS_MAX = 1024;
-/** Maximum number of connections that we try at the same time as the witness of a crash. */
-export const WITNESS_STREAMS_MAX = 8;
-/** A relay sends up to two packets: a nack, and an ack that comes later. */
-const RELAY_ANSWERS = 2;
-const RELAY_ANSWERS_BYTES = 36;
+export const INDIRECT_PROBES_MAX = 1024;
+/** Maximum number of connections that we try at the same time to confirm the crash of another member. */
+export const CRASH_STREAMS_MAX = 8;
+/** An indirect probe sends up to two packets: a nack, and an ack that comes later. */
+const PROBE_ANSWERS = 2;
+const PROBE_ANSWERS_BYTES = 36;
 
 /** All engines of a thread use it, each during one call. */
 const standing = new Uint8Array(PING_BYTES_MAX);
 
 /** A ping that we send on behalf of another member (protocol §5.5). */
-class Relay implements Waiting {
+class IndirectProbe implements Waiting {
   readonly responder: Responder;
   readonly requester: Address;
   /** SEND bits for packets to the member that asked. */
@@ -62,7 +62,7 @@ class Relay implements Waiting {
   }
 
   onNack(): void {
-    // Nobody relays for us under this number.
+    // Nobody probes for us under this number.
   }
 }
 
@@ -79,7 +79,7 @@ export class Responder {
   readonly #layers: Layers;
   readonly #streamPing: ProbeParts['streamPing'];
   #connecting = 0;
-  readonly #relays = new Map<number, Relay>();
+  readonly #probes = new Map<number, IndirectProbe>();
   #onUnknownPeer: UnknownPeerReport | undefined;
 
   constructor({ context, membership, direct, outbox, sequences, streamPing }: ProbeParts, gate: Gate, layers: Layers) {
@@ -144,7 +144,9 @@ export class Responder {
     outbox.commit(end, asker.address, asker.isMember ? SEND.piggyback | (ext === 0 ? 0 : SEND.extended) : 0);
   }
 
-  /** What answer() sends a member of the fast profile, without the sequence number. Empty when it depends on the time. */
+  /**
+   * What answer() sends a member of the fast profile, without the sequence number. Empty when it depends on the time.
+   */
   standingAck(nowMs: number): Uint8Array {
     const payload = this.#layers.standingAckPayload(nowMs);
     if (payload === undefined) return standing.subarray(0, 0);
@@ -183,9 +185,9 @@ export class Responder {
       return;
     }
     if (
-      this.#relays.size >= RELAYS_MAX ||
+      this.#probes.size >= INDIRECT_PROBES_MAX ||
       !this.#gate.isMember(record.name, target) ||
-      !this.#gate.allows(asker, RELAY_ANSWERS, RELAY_ANSWERS_BYTES)
+      !this.#gate.allows(asker, PROBE_ANSWERS, PROBE_ANSWERS_BYTES)
     ) {
       stats.relaysRefused++;
       return;
@@ -193,35 +195,35 @@ export class Responder {
     const requesterSeqNo = record.number;
     const wantsNack = record.wantsNack;
     const requesterFlags = asker.isMember ? this.#piggyback(record.from) : 0;
-    const relay = new Relay(this, asker.address, requesterFlags, requesterSeqNo, target, wantsNack);
-    relay.seqNo = this.#sequences.allocate(relay);
-    this.#relays.set(relay.seqNo, relay);
+    const probe = new IndirectProbe(this, asker.address, requesterFlags, requesterSeqNo, target, wantsNack);
+    probe.seqNo = this.#sequences.allocate(probe);
+    this.#probes.set(probe.seqNo, probe);
     if (wantsNack) {
-      const delayMs = relayNackMs(this.#context, members.find(record.name));
-      relay.nackToken = timers.schedule(nowMs + delayMs, TIMER.relayNack, relay.seqNo);
+      const delayMs = indirectNackMs(this.#context, members.find(record.name));
+      probe.nackToken = timers.schedule(nowMs + delayMs, TIMER.indirectNack, probe.seqNo);
     }
     // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
     const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
-    relay.endToken = timers.schedule(nowMs + ttlMs, TIMER.relayEnd, relay.seqNo);
+    probe.endToken = timers.schedule(nowMs + ttlMs, TIMER.indirectEnd, probe.seqNo);
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
-    const end = self.encodePing(outbox.bytes, outbox.top, relay.seqNo, record.name);
+    const end = self.encodePing(outbox.bytes, outbox.top, probe.seqNo, record.name);
     if (asker.isMember && (record.ext & EVIDENCE.crashed) !== 0)
-      this.#witness(nowMs, relay, outbox.bytes.slice(outbox.top, end));
+      this.#tryConnection(nowMs, probe, outbox.bytes.slice(outbox.top, end));
     outbox.commit(end, target, this.#piggyback(record.name));
   }
 
   /** Pings the target over a stream too. The nack waits for that, and says if the connection was refused. */
-  #witness(nowMs: number, relay: Relay, ping: Uint8Array): void {
+  #tryConnection(nowMs: number, probe: IndirectProbe, ping: Uint8Array): void {
     const { config, timers } = this.#context;
-    if (config.disableTcpPings || this.#connecting >= WITNESS_STREAMS_MAX) return;
+    if (config.disableTcpPings || this.#connecting >= CRASH_STREAMS_MAX) return;
     this.#connecting++;
-    timers.cancel(relay.nackToken);
-    relay.nackToken = 0;
-    this.#streamPing(relay.target, ping, relay.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
+    timers.cancel(probe.nackToken);
+    probe.nackToken = 0;
+    this.#streamPing(probe.target, ping, probe.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
       this.#connecting--;
-      if (!ok) this.sendNack(relay.seqNo, isRefused ? EVIDENCE.crashed : 0);
-      else if (this.#relays.has(relay.seqNo)) this.forwardAck(relay);
+      if (!ok) this.sendNack(probe.seqNo, isRefused ? EVIDENCE.crashed : 0);
+      else if (this.#probes.has(probe.seqNo)) this.forwardAck(probe);
     });
   }
 
@@ -246,12 +248,12 @@ export class Responder {
   }
 
   /** The target has answered. Forward the ack without its payload (protocol §5.5). */
-  forwardAck(relay: Relay): void {
+  forwardAck(probe: IndirectProbe): void {
     this.#context.stats.acksForwarded++;
     this.#outbox.reserve(PING_BYTES_MAX);
-    const end = encodeAck(this.#outbox.bytes, this.#outbox.top, { seqNo: relay.requesterSeqNo, payload: null });
-    this.#outbox.commit(end, relay.requester, relay.requesterFlags);
-    this.endRelay(relay.seqNo);
+    const end = encodeAck(this.#outbox.bytes, this.#outbox.top, { seqNo: probe.requesterSeqNo, payload: null });
+    this.#outbox.commit(end, probe.requester, probe.requesterFlags);
+    this.endIndirectProbe(probe.seqNo);
   }
 
   /**
@@ -259,14 +261,14 @@ export class Responder {
    * it.
    */
   sendNack(seqNo: number, evidence = 0): void {
-    const relay = this.#relays.get(seqNo);
-    if (relay === undefined) return;
-    this.#context.timers.cancel(relay.nackToken);
-    relay.nackToken = 0;
+    const probe = this.#probes.get(seqNo);
+    if (probe === undefined) return;
+    this.#context.timers.cancel(probe.nackToken);
+    probe.nackToken = 0;
     this.#context.stats.nacksSent++;
     this.#outbox.reserve(PING_BYTES_MAX);
-    const end = encodeNack(this.#outbox.bytes, this.#outbox.top, relay.requesterSeqNo, evidence);
-    this.#outbox.commit(end, relay.requester, relay.requesterFlags);
+    const end = encodeNack(this.#outbox.bytes, this.#outbox.top, probe.requesterSeqNo, evidence);
+    this.#outbox.commit(end, probe.requester, probe.requesterFlags);
   }
 
   /**
@@ -280,20 +282,20 @@ export class Responder {
     return isExtended ? SEND.piggyback | SEND.extended : SEND.piggyback;
   }
 
-  /** Removes a finished relay. */
-  endRelay(seqNo: number): void {
-    const relay = this.#relays.get(seqNo);
-    if (relay === undefined) return;
-    this.#context.timers.cancel(relay.nackToken);
-    this.#context.timers.cancel(relay.endToken);
+  /** Removes a finished indirect probe. */
+  endIndirectProbe(seqNo: number): void {
+    const probe = this.#probes.get(seqNo);
+    if (probe === undefined) return;
+    this.#context.timers.cancel(probe.nackToken);
+    this.#context.timers.cancel(probe.endToken);
     this.#sequences.release(seqNo);
-    this.#relays.delete(seqNo);
+    this.#probes.delete(seqNo);
   }
 
   /** Packets to this address do not arrive. Send the nack at once. */
   onUnreachable(address: Address): void {
-    for (const relay of this.#relays.values()) {
-      if (relay.nackToken !== 0 && sameEndpoint(relay.target, address)) this.sendNack(relay.seqNo);
+    for (const probe of this.#probes.values()) {
+      if (probe.nackToken !== 0 && sameEndpoint(probe.target, address)) this.sendNack(probe.seqNo);
     }
   }
 }

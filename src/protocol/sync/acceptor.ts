@@ -63,24 +63,24 @@ export class Acceptor {
   }
 
   #user(from: Address, message: Uint8Array): void {
-    const mail = this.#open(message);
-    if (mail === undefined || mail.payload.length === 0) return;
+    const unicast = this.#open(message);
+    if (unicast === undefined || unicast.payload.length === 0) return;
     this.#context.stats.userMessagesReceived++;
     this.#context.emit({
       type: 'message',
-      from: this.#sender(mail.claimed, from),
+      from: this.#sender(unicast.claimed, from),
       address: { ip: from.ip.slice(), port: from.port },
-      payload: keepable(mail.payload),
+      payload: keepable(unicast.payload),
       via: 'stream',
     });
   }
 
   #layer(nowMs: number, from: Address, message: Uint8Array): void {
-    const mail = this.#open(message);
-    if (mail === undefined) return;
-    const slot = this.#context.members.find(bytesOf(this.#sender(mail.claimed, from)));
-    if (slot < 0 && !this.#layers.takesStrangers(mail.payload)) countUnverified(this.#context.stats);
-    else this.#layers.receive(nowMs, slot, mail.payload, true);
+    const unicast = this.#open(message);
+    if (unicast === undefined) return;
+    const slot = this.#context.members.find(bytesOf(this.#sender(unicast.claimed, from)));
+    if (slot < 0 && !this.#layers.takesStrangers(unicast.payload)) countUnverified(this.#context.stats);
+    else this.#layers.receive(nowMs, slot, unicast.payload, true);
   }
 
   /** The payload of a message, and the name that its sender claims. */

@@ -44,7 +44,7 @@ export class Reconnect {
       if (payload === undefined) return;
       const { members } = this.#context;
       const slot = members.find(name);
-      // Only its refutation brings it back, and a state leaves out members that look invented.
+      // Only its refutation brings it back, and a state leaves out members that look spoofed.
       if (slot >= 0 && members.status(slot) === STATUS.dead) {
         this.#membership.onHeard(slot);
         this.#direct.warn(slot);

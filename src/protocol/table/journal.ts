@@ -16,7 +16,7 @@ export function journalEnd({ u32 }: MemberTable): number {
   return (u32[TABLE.journalEnd >>> 2] as number) | 0;
 }
 
-/** How many of the last entries were absorbed since the last call. */
+/** How many of the last entries were merged on the fast path since the last call. */
 export function takeUnread({ u32 }: MemberTable): number {
   const unread = u32[TABLE.unread >>> 2] as number;
   if (unread !== 0) u32[TABLE.unread >>> 2] = 0;

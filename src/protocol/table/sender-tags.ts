@@ -42,7 +42,7 @@ export class SenderTags {
 }
 
 /**
- * Maximum number of members at one position that can be found. Honest names share one in pairs at most; invented ones
+ * Maximum number of members at one position that can be found. Honest names share one in pairs at most; spoofed ones
  * could make a search slow.
  */
 const SHARED_MAX = 4;

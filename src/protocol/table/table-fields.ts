@@ -56,9 +56,9 @@ export function setPickedSlot(table: MemberTable, index: number, slot: number): 
   table.u32[(table.picksOffset >>> 2) + index] = slot;
 }
 
-/** Sets what MemberTable.absorb() and the addon's socket may finish from now on: ABSORB bits. */
-export function allowAbsorbing(table: MemberTable, bits: number): void {
-  table.u32[TABLE.absorbs >>> 2] = bits;
+/** Sets what MemberTable.absorb() and the addon's socket may finish from now on: FAST_PATH bits. */
+export function allowFastPath(table: MemberTable, bits: number): void {
+  table.u32[TABLE.fastPath >>> 2] = bits;
 }
 
 /** MemberTable.absorb() leaves updates about this member to the engine. -1 = nobody. */

@@ -236,12 +236,12 @@ export class TableView {
   /** True for another member that announced the fast profile and has an address, whatever its status. */
   isFastPeer(slot: number): boolean {
     const isFast = this.isUsed(slot) && (this.ext(slot) & EXT.fast) !== 0;
-    return isFast && !this.isSelf(slot) && this.hasAddress(slot) && !this.#unverified.isLikelyFake(slot);
+    return isFast && !this.isSelf(slot) && this.hasAddress(slot) && !this.#unverified.isLikelySpoofed(slot);
   }
 
   /**
    * The first slot from `from` on whose member announced the fast profile, whatever its status; -1 when there
-   * is none. It passes over others in a short loop: a hundred thousand invented members must not stop us.
+   * is none. It passes over others in a short loop: a hundred thousand spoofed members must not stop us.
    */
   nextFast(from: number): number {
     const { rowsOffset, u32 } = this.#kernels.table;

@@ -70,7 +70,7 @@ export class UnverifiedMembers {
    * True for a member that probably does not exist: we have never heard it, and most such members do not
    * answer.
    */
-  isLikelyFake(slot: number): boolean {
+  isLikelySpoofed(slot: number): boolean {
     return this.#isFlooded && this.isUnverified(slot);
   }
 
@@ -136,9 +136,9 @@ export class UnverifiedMembers {
   }
 
   /**
-   * While we are flooded, moves the walk of probes past the next unverified members. Returns their number.
+   * While we are flooded, moves round-robin probing past the next unverified members. Returns their number.
    */
-  skipLikelyFakes(): number {
+  skipLikelySpoofed(): number {
     if (!this.#isFlooded) return 0;
     const { orderOffset, u32 } = this.#kernels.table;
     const count = u32[HEADER.live >>> 2] as number;
@@ -168,7 +168,7 @@ export class UnverifiedMembers {
   #rate(change: number): void {
     this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + change));
     const wasFlooded = this.#isFlooded;
-    // We stay flooded until the score is back at 0, so that a real member among the invented ones changes
+    // We stay flooded until the score is back at 0, so that a real member among the spoofed ones changes
     // nothing.
     this.#isFlooded = this.#score >= FLOOD_FROM || (wasFlooded && this.#score > 0);
     if (this.#isFlooded === wasFlooded) return;
@@ -176,7 +176,7 @@ export class UnverifiedMembers {
     this.#watch?.();
   }
 
-  /** By now the queue is full of updates of invented members, before those of real ones. */
+  /** By now the queue is full of updates of spoofed members, before those of real ones. */
   #enterFlood(): void {
     this.countHeard();
     const { queue, table } = this.#kernels;

@@ -18,7 +18,7 @@ export class BoundsChecker implements Checker {
   static {
     BoundsChecker.prototype.settle = BoundsChecker.prototype.afterRun;
   }
-  /** The most members that any node has known, with invented ones. */
+  /** The most members that any node has known, with spoofed ones. */
   #members = 0;
 
   packet(node: SimNode, bytes: Uint8Array, nowMs: number): void {

@@ -1,6 +1,6 @@
 import { transmitLimit } from '../../protocol/base/math.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
-import { PROOF_PERIODS } from '../../protocol/detector/walk.ts';
+import { PROOF_PERIODS } from '../../protocol/detector/round-robin.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 import { RejoinPings } from './rejoin-pings.ts';

@@ -37,8 +37,8 @@ export class SimMaps {
         }),
       send: ({ to, bytes: data, isReliable, isDense }, sent) => {
         turn((nowMs) => {
-          const mail: MapUnicast = { to, data, isReliable, isDense };
-          const request = engine.commandLayer(nowMs, 'maps', 'send', mail);
+          const unicast: MapUnicast = { to, data, isReliable, isDense };
+          const request = engine.commandLayer(nowMs, 'maps', 'send', unicast);
           if (sent) this.#requests.set(request, sent);
         });
       },

@@ -1,6 +1,6 @@
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
-import { VerdictChecker } from '../checkers/verdicts.ts';
+import { DeclarationChecker } from '../checkers/declarations.ts';
 import { rejectAt, stopProxy } from '../network/middleboxes.ts';
 import type { Simulation } from '../simulation.ts';
 import { play, type TrialOptions, type TrialReport } from './play.ts';
@@ -52,7 +52,7 @@ function drawSetting(seed: number): DetectorSetting {
   };
 }
 
-/** One run of faults that mislead a failure detector, under the VerdictChecker. `setting` replaces drawn values. */
+/** One run of faults that mislead a failure detector, under the DeclarationChecker. `setting` replaces drawn values. */
 export function runDetectorTrial(
   seed: number,
   options: TrialOptions & { readonly setting?: Overrides<DetectorSetting> | undefined } = {},
@@ -79,10 +79,10 @@ class DetectorTrial {
   readonly #simulation: Simulation;
   readonly #setting: DetectorSetting;
   readonly #random: Prng;
-  readonly #checker: VerdictChecker;
+  readonly #checker: DeclarationChecker;
 
   constructor(simulation: Simulation, setting: DetectorSetting, random: Prng) {
-    this.#checker = new VerdictChecker(simulation);
+    this.#checker = new DeclarationChecker(simulation);
     this.#simulation = simulation.check(this.#checker);
     this.#setting = setting;
     this.#random = random;

@@ -17,7 +17,7 @@ import {
 export const LIAR: Address = { ip: Uint8Array.of(10, 255, 255, 255), port: 7946 };
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 const INCARNATION_MAX = 0xffffffff;
-/** Number of invented members in one forged datagram. */
+/** Number of spoofed members in one forged datagram. */
 const MADE_UP = 12;
 const MESSAGE_BYTES_MAX = 2048;
 

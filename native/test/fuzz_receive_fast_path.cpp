@@ -1,8 +1,8 @@
-// Fuzz target of the socket's intake: any datagram, sealed or not, for a table and a board with any content.
+// Fuzz target of the socket's receive fast path: any datagram, sealed or not, for a table and a heartbeat table with any content.
 
 #include <memory>
 
-#include "../io/intake.hpp"
+#include "../io/receive_fast_path.hpp"
 #include "fuzz_members.hpp"
 #include "openssl_stand_in.hpp"
 
@@ -52,14 +52,14 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   members.reset();
   fuzz::Input input(bytes, length);
   members.fill(input);
-  members.rows.set(table::absorbs, absorb::all);
+  members.rows.set(table::fastPath, fast_path::all);
   members.rows.set(table::leader, input.u8() % 8);
   if (members.rows.get(header::live) > 0) members.rows.set(table::selfSlot, 1);
   Bytes memory(1024);
-  kernels::HeartbeatBoard board;
-  require(board.attach(memory, 1, kPacketBytes), "the board did not attach");
+  kernels::HeartbeatTable heartbeat_table;
+  require(heartbeat_table.attach(memory, 1, kPacketBytes), "the heartbeat_table did not attach");
   const size_t standing_ack =
-      kernels::board::header_bytes + 16 + kernels::board_row::datagrams + 3 * (24 + kPacketBytes);
+      kernels::heartbeat_header::header_bytes + 16 + kernels::heartbeat_row::datagrams + 3 * (24 + kPacketBytes);
   memory[standing_ack] = static_cast<uint8_t>(input.u8());
   for (uint32_t writes = input.u8() % 8; writes > 0; writes--)
     memory[input.u16() % memory.size()] = static_cast<uint8_t>(input.u8());
@@ -68,9 +68,9 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   const Bytes label = input.take(input.u8() % 3);
   Bytes nonces = input.take(input.u8() % 2 * 16);
   nonces.resize(nonces.size() * 3 / 2);
-  const auto intake = std::make_unique<io::Intake>();
-  intake->use_table(0, &members.table);
-  intake->use_seal(has_key ? &cipher : nullptr, label, label, nonces);
+  const auto fast_path = std::make_unique<io::ReceiveFastPath>();
+  fast_path->use_table(0, &members.table);
+  fast_path->use_seal(has_key ? &cipher : nullptr, label, label, nonces);
   for (int steps = 0; steps < 64 && !input.done(); steps++) {
     const uint32_t style = input.u8();
     if (style % 8 == 0) members.act(input);
@@ -85,10 +85,11 @@ void run_one(const uint8_t* bytes, std::size_t length) {
     const bool is_forged = has_key && (style & 48) == 0;
     if (is_forged) datagram.back() ^= 1;
     const uint32_t changes = members.rows.get(header::changeCount);
-    const io::Outcome outcome = intake->take(
-        board, 0, members.now_ms(), {kIp, kPort, datagram}, (style & 64) != 0, [](std::span<const uint8_t> ack) {
-          require(Bytes(ack.begin(), ack.end()).size() <= kPacketBytes, "a long ack");
-        });
+    const io::Outcome outcome =
+        fast_path->take(heartbeat_table, 0, members.now_ms(), {kIp, kPort, datagram}, (style & 64) != 0,
+                        [](std::span<const uint8_t> ack) {
+                          require(Bytes(ack.begin(), ack.end()).size() <= kPacketBytes, "a long ack");
+                        });
     require(!is_forged || (outcome == io::Outcome::passed_on && changes == members.rows.get(header::changeCount)),
             "a forged datagram had an effect");
     if (!members.is_damaged) members.check();
@@ -97,4 +98,4 @@ void run_one(const uint8_t* bytes, std::size_t length) {
 
 }  // namespace
 
-HEARSAY_FUZZ_TARGET(intake, run_one)
+HEARSAY_FUZZ_TARGET(receive_fast_path, run_one)

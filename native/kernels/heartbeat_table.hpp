@@ -1,5 +1,5 @@
 // Sends and recognises the heartbeats of one member, or of thousands. TypeScript writes the rows;
-// src/transport/heartbeat-board.ts describes them and is the twin.
+// src/transport/heartbeat-table.ts describes them and is the twin.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace hearsay::kernels {
 
 /// Byte offsets. The same numbers as in src/transport/heartbeat-layout.ts; a test compares the memory that both
 /// sides write.
-namespace board {
+namespace heartbeat_header {
 inline constexpr size_t origin_ms = 0;
 inline constexpr size_t stopped_ms = 8;
 inline constexpr size_t step_ms = 16;
@@ -28,9 +28,9 @@ inline constexpr size_t bytes_received = 72;
 inline constexpr size_t packets_dropped = 80;
 inline constexpr size_t header_bytes = 128;
 inline constexpr double late_ms = 100;
-}  // namespace board
+}  // namespace heartbeat_header
 
-namespace board_row {
+namespace heartbeat_row {
 inline constexpr size_t every_ms = 0;
 inline constexpr size_t timeout_ms = 8;
 inline constexpr size_t heard_ms = 16;
@@ -44,15 +44,15 @@ inline constexpr size_t finished_bytes = 72;
 inline constexpr size_t acks = 80;
 inline constexpr size_t ack_bytes = 88;
 inline constexpr size_t datagrams = 96;
-}  // namespace board_row
+}  // namespace heartbeat_row
 
-namespace board_datagram {
+namespace heartbeat_datagram {
 inline constexpr size_t length = 0;
 inline constexpr size_t port = 2;
 inline constexpr size_t ip_length = 4;
 inline constexpr size_t ip = 8;
 inline constexpr size_t bytes = 24;
-}  // namespace board_datagram
+}  // namespace heartbeat_datagram
 
 struct Datagram {
   std::span<const uint8_t> ip;
@@ -61,7 +61,7 @@ struct Datagram {
 };
 
 /// Survives any bytes in its memory: the geometry is not stored there.
-class HeartbeatBoard {
+class HeartbeatTable {
  public:
   static constexpr double kNever = std::numeric_limits<double>::infinity();
   static constexpr uint32_t kPacketBytesMax = 2048;
@@ -69,8 +69,8 @@ class HeartbeatBoard {
   /// Returns false when the rows do not fit.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes) {
     if (rows == 0 || packet_bytes > kPacketBytesMax) return false;
-    const uint64_t stride = board_row::datagrams + 4 * (board_datagram::bytes + packet_bytes);
-    if (board::header_bytes + rows * (2 * sizeof(double) + stride) > memory.size()) return false;
+    const uint64_t stride = heartbeat_row::datagrams + 4 * (heartbeat_datagram::bytes + packet_bytes);
+    if (heartbeat_header::header_bytes + rows * (2 * sizeof(double) + stride) > memory.size()) return false;
     memory_ = memory.data();
     rows_ = rows;
     packet_bytes_ = packet_bytes;
@@ -90,10 +90,10 @@ class HeartbeatBoard {
   void set(size_t at, double value) { std::memcpy(memory_ + at, &value, sizeof value); }
   void add(size_t at, double value) { set(at, get(at) + value); }
 
-  /// The board's time at this time of the monotonic clock.
+  /// The heartbeat table's time at this time of the monotonic clock.
   double now(double monotonic_ms) const {
-    const double stopped_ms = get(board::stopped_ms);
-    return stopped_ms == kNever ? monotonic_ms - get(board::origin_ms) : stopped_ms;
+    const double stopped_ms = get(heartbeat_header::stopped_ms);
+    return stopped_ms == kNever ? monotonic_ms - get(heartbeat_header::origin_ms) : stopped_ms;
   }
 
   /// True when the member of this row expects this datagram. Then there is nothing else to do for it.
@@ -107,16 +107,16 @@ class HeartbeatBoard {
   std::optional<uint32_t> renew(uint32_t row, double now_ms, const Datagram& got, std::span<const uint8_t> plain) {
     if (!is_expected(row, got)) return {};
     const auto known = datagram(datagram_at(row, 2)).bytes;
-    const double offset = get(row_at(row) + board_row::digest_at);
+    const double offset = get(row_at(row) + heartbeat_row::digest_at);
     if (known.size() != plain.size() || !(offset >= 1 && offset + 4 <= static_cast<double>(plain.size()))) return {};
     const auto at = static_cast<size_t>(offset);
     if (!std::ranges::equal(known.first(at), plain.first(at)) ||
         !std::ranges::equal(known.subspan(at + 4), plain.subspan(at + 4))) {
       return {};
     }
-    std::ranges::copy(plain, memory_ + datagram_at(row, 2) + board_datagram::bytes);
-    std::ranges::copy(got.bytes, memory_ + datagram_at(row, 0) + board_datagram::bytes);
-    set(row_at(row) + board_row::is_renewed, 1);
+    std::ranges::copy(plain, memory_ + datagram_at(row, 2) + heartbeat_datagram::bytes);
+    std::ranges::copy(got.bytes, memory_ + datagram_at(row, 0) + heartbeat_datagram::bytes);
+    set(row_at(row) + heartbeat_row::is_renewed, 1);
     hear(row, now_ms);
     return (uint32_t{plain[at]} << 24) | (uint32_t{plain[at + 1]} << 16) | (uint32_t{plain[at + 2]} << 8) |
            plain[at + 3];
@@ -124,24 +124,24 @@ class HeartbeatBoard {
 
   /// True when datagrams for the member of this row may be finished without TypeScript.
   bool is_open(uint32_t row, double now_ms) const {
-    return row < rows_ && now_ms >= get(row_at(row) + board_row::closed_until_ms);
+    return row < rows_ && now_ms >= get(row_at(row) + heartbeat_row::closed_until_ms);
   }
 
   /// These two are for a row that is open. Its ack without the sequence number; empty when the engine answers.
   std::span<const uint8_t> standing_ack(uint32_t row) const { return datagram(datagram_at(row, 3)).bytes; }
 
   void count_finished(uint32_t row, size_t bytes, size_t ack_bytes) {
-    add(row_at(row) + board_row::finished, 1);
-    add(row_at(row) + board_row::finished_bytes, static_cast<double>(bytes));
-    add(row_at(row) + board_row::acks, ack_bytes > 0 ? 1 : 0);
-    add(row_at(row) + board_row::ack_bytes, static_cast<double>(ack_bytes));
+    add(row_at(row) + heartbeat_row::finished, 1);
+    add(row_at(row) + heartbeat_row::finished_bytes, static_cast<double>(bytes));
+    add(row_at(row) + heartbeat_row::acks, ack_bytes > 0 ? 1 : 0);
+    add(row_at(row) + heartbeat_row::ack_bytes, static_cast<double>(ack_bytes));
   }
 
   /// Calls send(row, datagram) for each heartbeat that is due, and plans the next call. Returns true when an
   /// expected heartbeat is overdue, or when this call is late.
   template <typename Send>
   bool tend(double now_ms, Send&& send) {
-    const double planned_ms = get(board::wake_ms);
+    const double planned_ms = get(heartbeat_header::wake_ms);
     double send_ms = kNever;
     double due_ms = kNever;
     for (uint32_t row = 0; row < rows_; row++) {
@@ -149,19 +149,19 @@ class HeartbeatBoard {
       send_ms = std::min(send_ms, get(send_at(row)));
       due_ms = std::min(due_ms, get(due_at(row)));
     }
-    set(board::wake_ms, std::max(std::min(send_ms, due_ms), now_ms + get(board::step_ms)));
-    const bool is_alarm = due_ms <= now_ms || now_ms - planned_ms >= board::late_ms;
-    if (is_alarm) set(board::alarm_ms, std::min(due_ms, planned_ms));
+    set(heartbeat_header::wake_ms, std::max(std::min(send_ms, due_ms), now_ms + get(heartbeat_header::step_ms)));
+    const bool is_alarm = due_ms <= now_ms || now_ms - planned_ms >= heartbeat_header::late_ms;
+    if (is_alarm) set(heartbeat_header::alarm_ms, std::min(due_ms, planned_ms));
     return is_alarm;
   }
 
  private:
-  size_t send_at(uint32_t row) const { return board::header_bytes + size_t{row} * sizeof(double); }
+  size_t send_at(uint32_t row) const { return heartbeat_header::header_bytes + size_t{row} * sizeof(double); }
   size_t due_at(uint32_t row) const { return send_at(rows_) + size_t{row} * sizeof(double); }
   size_t row_at(uint32_t row) const { return due_at(rows_) + row * stride_; }
 
   size_t datagram_at(uint32_t row, size_t index) const {
-    return row_at(row) + board_row::datagrams + index * (board_datagram::bytes + packet_bytes_);
+    return row_at(row) + heartbeat_row::datagrams + index * (heartbeat_datagram::bytes + packet_bytes_);
   }
 
   /// True when the row listens for datagrams of this length from this address.
@@ -174,22 +174,22 @@ class HeartbeatBoard {
 
   void hear(uint32_t row, double now_ms) {
     const size_t at = row_at(row);
-    set(at + board_row::heard_ms, now_ms);
-    set(due_at(row), now_ms + get(at + board_row::timeout_ms));
-    add(at + board_row::taken, 1);
+    set(at + heartbeat_row::heard_ms, now_ms);
+    set(due_at(row), now_ms + get(at + heartbeat_row::timeout_ms));
+    add(at + heartbeat_row::taken, 1);
   }
 
   Datagram datagram(size_t at) const {
-    const size_t ip_length = get<uint8_t>(at + board_datagram::ip_length) == 4 ? 4 : 16;
-    const size_t length = std::min<size_t>(get<uint16_t>(at + board_datagram::length), packet_bytes_);
-    return {{memory_ + at + board_datagram::ip, ip_length},
-            get<uint16_t>(at + board_datagram::port),
-            {memory_ + at + board_datagram::bytes, length}};
+    const size_t ip_length = get<uint8_t>(at + heartbeat_datagram::ip_length) == 4 ? 4 : 16;
+    const size_t length = std::min<size_t>(get<uint16_t>(at + heartbeat_datagram::length), packet_bytes_);
+    return {{memory_ + at + heartbeat_datagram::ip, ip_length},
+            get<uint16_t>(at + heartbeat_datagram::port),
+            {memory_ + at + heartbeat_datagram::bytes, length}};
   }
 
   Datagram next_heartbeat(uint32_t row, double now_ms) {
     const size_t at = row_at(row);
-    const double every_ms = get(at + board_row::every_ms);
+    const double every_ms = get(at + heartbeat_row::every_ms);
     // The phase is kept. Otherwise all rows would fall into step after a pause.
     const double due_ms = get(send_at(row));
     const double periods = (now_ms - due_ms) / every_ms;
@@ -197,7 +197,7 @@ class HeartbeatBoard {
     const double missed =
         periods >= 0 && periods < 0x1p53 ? static_cast<double>(static_cast<uint64_t>(periods)) : periods;
     set(send_at(row), due_ms + (missed + 1) * every_ms);
-    add(at + board_row::sent, 1);
+    add(at + heartbeat_row::sent, 1);
     return datagram(datagram_at(row, 1));
   }
 

@@ -1,7 +1,7 @@
-// Fuzz target of the heartbeat board. Whatever its memory holds, it stays inside that memory, and takes only a
+// Fuzz target of the heartbeat table. Whatever its memory holds, it stays inside that memory, and takes only a
 // datagram that equals a stored one.
 
-#include "../kernels/heartbeat_board.hpp"
+#include "../kernels/heartbeat_table.hpp"
 #include "fuzz.hpp"
 
 namespace {
@@ -17,21 +17,21 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   Bytes memory(input.u16() % 2048);
   for (uint32_t writes = input.u8(); writes > 0 && !memory.empty(); writes--)
     memory[input.u16() % memory.size()] = static_cast<uint8_t>(input.u8());
-  kernels::HeartbeatBoard board;
-  if (!board.attach(memory, rows, packet_bytes)) return;
+  kernels::HeartbeatTable heartbeat_table;
+  if (!heartbeat_table.attach(memory, rows, packet_bytes)) return;
   while (!input.done()) {
-    const double now_ms = board.now(input.u16());
-    board.tend(now_ms, [&](uint32_t row, const kernels::Datagram& sent) {
+    const double now_ms = heartbeat_table.now(input.u16());
+    heartbeat_table.tend(now_ms, [&](uint32_t row, const kernels::Datagram& sent) {
       require(row < rows && sent.bytes.size() <= packet_bytes, "a heartbeat beyond its row");
       const Bytes ip(sent.ip.begin(), sent.ip.end());
       const Bytes packet(sent.bytes.begin(), sent.bytes.end());
-      board.take(row, now_ms, {ip, sent.port, packet});
-      board.renew(row, now_ms, {ip, sent.port, packet}, Bytes(input.u8() % 40));
+      heartbeat_table.take(row, now_ms, {ip, sent.port, packet});
+      heartbeat_table.renew(row, now_ms, {ip, sent.port, packet}, Bytes(input.u8() % 40));
     });
     const Bytes ip = input.take(input.u8() % 17);
     const Bytes packet = input.take(input.u8() % 40);
     const uint32_t row = fuzz::odd_word(input);
-    if (!board.take(row, now_ms, {ip, static_cast<uint16_t>(input.u8()), packet})) continue;
+    if (!heartbeat_table.take(row, now_ms, {ip, static_cast<uint16_t>(input.u8()), packet})) continue;
     require(row < rows && packet.size() <= packet_bytes, "taken for no row");
     require(ip.size() == 4 || ip.size() == 16, "taken from no address");
   }
@@ -39,4 +39,4 @@ void run_one(const uint8_t* bytes, std::size_t length) {
 
 }  // namespace
 
-HEARSAY_FUZZ_TARGET(heartbeat_board, run_one)
+HEARSAY_FUZZ_TARGET(heartbeat_table, run_one)

@@ -7,29 +7,29 @@ import { Shedding } from '../table/shedding.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { UNVERIFIED_PER_PERIOD } from '../table/unverified-members.ts';
 import type { ProbeParts } from './parts.ts';
-import { REST_PERIODS } from './probe-pace.ts';
+import { IDLE_PERIODS } from './probe-pace.ts';
 import type { Ring } from './ring.ts';
-import { type AckReaders, WalkProbe } from './walk-probe.ts';
+import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
 /** An idle member probes a random member in one of this many periods in which it works. */
-const WALK_RESTS = 4;
+const IDLE_PROBE_PERIODS = 4;
 /** In one of this many other periods we probe our predecessor on the ring, too. */
 export const PROOF_PERIODS = 8;
 
 /**
- * SWIM's round-robin walk (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
+ * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
  * running. So a member that does not answer does not delay the others.
  */
-export class Walk {
+export class RoundRobin {
   /** At most one per member. */
-  readonly probes = new Few<WalkProbe>();
+  readonly probes = new Few<RoundRobinProbe>();
   readonly readers: AckReaders;
   readonly ring: Ring;
   readonly #parts: ProbeParts;
   readonly #shedding: Shedding;
-  #rests = 0;
+  #idlePeriods = 0;
   #periods = 0;
   /** When we last noticed new packets, and how many had arrived until then. */
   #heardMs = LONG_AGO_MS;
@@ -46,7 +46,7 @@ export class Walk {
   tick(nowMs: number, lateMs: number): void {
     const { context, membership, pace } = this.#parts;
     const { farthest, joinBurst, members, stats, unverified } = context;
-    const isResting = pace.next(nowMs, lateMs);
+    const isIdle = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
     // Only the member through which we have joined knows us, and we wait for its list.
@@ -54,7 +54,7 @@ export class Walk {
     if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
     this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
     if (awaited >= 0) return;
-    if (isResting) this.#rest(nowMs);
+    if (isIdle) this.#idle(nowMs);
     // There is nobody to probe, but at the end of the probe list old dead members are removed.
     else if (!members.hasTargets) membership.nextProbe(nowMs);
     else {
@@ -73,7 +73,8 @@ export class Walk {
 
   /** Probes a member now. When `request` is not 0, the outcome is reported as its 'done' event. */
   probe(slot: number, request: number): void {
-    if (this.#parts.context.members.hasAddress(slot)) this.probes.add(new WalkProbe(this.#parts, this, slot, request));
+    if (this.#parts.context.members.hasAddress(slot))
+      this.probes.add(new RoundRobinProbe(this.#parts, this, slot, request));
   }
 
   /** The system reports that packets to this address do not arrive. */
@@ -94,20 +95,20 @@ export class Walk {
   }
 
   /**
-   * An idle period. The walk goes on as if no period was skipped. Members that the ring does not watch are probed as
-   * always, and end the rest. So are members whose ack a layer needs.
+   * An idle period. The round goes on as if no period was skipped. Members that the ring does not watch are probed as
+   * always, and end the idle state. So are members whose ack a layer needs.
    */
-  #rest(nowMs: number): void {
+  #idle(nowMs: number): void {
     const { context, membership, pace } = this.#parts;
-    let isWalkDue = ++this.#rests % WALK_RESTS === 0;
-    for (let i = 0; i < REST_PERIODS; i++) {
+    let isProbeDue = ++this.#idlePeriods % IDLE_PROBE_PERIODS === 0;
+    for (let i = 0; i < IDLE_PERIODS; i++) {
       const slot = membership.nextProbe(nowMs, 1, this.#isProbed);
       if (slot < 0) continue;
       const isNeeded = !areBothFast(context, slot) || this.readers.wantsAck(nowMs, slot);
-      if (isNeeded || isWalkDue) this.probe(slot, 0);
-      isWalkDue = false;
+      if (isNeeded || isProbeDue) this.probe(slot, 0);
+      isProbeDue = false;
       if (isNeeded) {
-        pace.disturb(nowMs);
+        pace.resume(nowMs);
         return;
       }
       // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard it.
@@ -116,7 +117,7 @@ export class Walk {
     this.#probeOnce(this.ring.predecessor);
   }
 
-  /** Most members that we have never heard do not answer. So they are probed separately from the walk. */
+  /** Most members that we have never heard do not answer. So they are probed separately from the round. */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;
     const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { ABSORB } from '../../src/kernels/contract.ts';
+import { FAST_PATH } from '../../src/kernels/contract.ts';
 import { JOURNAL, TABLE } from '../../src/kernels/layout.ts';
 import { textsOf } from '../../src/protocol/table/interned.ts';
 import { JournalEntry, journalEnd, takeUnread } from '../../src/protocol/table/journal.ts';
-import { allowAbsorbing, watchRow } from '../../src/protocol/table/table-fields.ts';
+import { allowFastPath, watchRow } from '../../src/protocol/table/table-fields.ts';
 import { UPDATES_KEPT, UpdateMemory } from '../../src/protocol/table/update-memory.ts';
 import { EVIDENCE, EXT, STATUS } from '../../src/wire/constants.ts';
 import { alive, dead, ENGINES, STATUS_NAMES, startedRig, suspect, writeRecords } from './member-table.fixtures.ts';
@@ -19,7 +19,7 @@ describe.each(ENGINES)('absorb() of the $name table', (engine) => {
     const others = ['b', 'c', 'next', 'doubted'].map((name) => alive(name, 1, FAST));
     const placed = [alive('leader', 1, { ...FAST, ip: '10.0.0.9' }), alive('a', 1, { ...FAST, ip: '10.0.0.3' })];
     rig.merge(1, [...placed, ...others, alive('plain', 1), suspect('doubted', 1)]);
-    allowAbsorbing(rig.table, ABSORB.all);
+    allowFastPath(rig.table, FAST_PATH.all);
     watchRow(rig.table, 'leader', rig.slot('leader'));
     watchRow(rig.table, 'successor', rig.slot('next'));
     const absorb = (records, from = at(9)) => {
@@ -55,15 +55,15 @@ describe.each(ENGINES)('absorb() of the $name table', (engine) => {
 
   it('believes only the senders that the engine allows', () => {
     const { rig, absorb, unread } = table();
-    allowAbsorbing(rig.table, ABSORB.fromLeader);
+    allowFastPath(rig.table, FAST_PATH.fromLeader);
     expect([absorb([confirmed('b')], at(3)), absorb([confirmed('b')]), unread()]).toEqual([false, true, ['b dead 7']]);
-    allowAbsorbing(rig.table, ABSORB.fromOrigin);
+    allowFastPath(rig.table, FAST_PATH.fromOrigin);
     expect([absorb([confirmed('c')]), absorb([confirmed('c')], at(3))]).toEqual([false, true]);
   });
 
   it('leaves newcomers to an engine that checks their addresses', () => {
     const { rig, absorb } = table();
-    allowAbsorbing(rig.table, ABSORB.all & ~ABSORB.joins);
+    allowFastPath(rig.table, FAST_PATH.all & ~FAST_PATH.joins);
     expect([absorb([alive('new', 1, FAST)]), absorb([alive('b', 2, FAST)])]).toEqual([false, true]);
   });
 

@@ -6,7 +6,7 @@ import type { Checker, Simulation } from '../simulation.ts';
  * Checks every dead declaration of a running process. It must not be called a crash. And no observer may see that
  * process die more often than the present state of the network allows.
  */
-export class VerdictChecker implements Checker {
+export class DeclarationChecker implements Checker {
   readonly name = 'verdicts';
   readonly #simulation: Simulation;
   /** By observer and subject. */

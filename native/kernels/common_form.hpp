@@ -11,9 +11,9 @@
 
 namespace hearsay {
 
-class UsualForm {
+class CommonForm {
  public:
-  UsualForm(const uint8_t* base, uint32_t at, uint32_t end) : base_(base), at_(base + at), end_(base + end) {}
+  CommonForm(const uint8_t* base, uint32_t at, uint32_t end) : base_(base), at_(base + at), end_(base + end) {}
 
   /// Where the body ended. Valid after read() has returned true.
   uint32_t pos() const { return static_cast<uint32_t>(at_ - base_); }

@@ -11,7 +11,7 @@ import type { TableWatcher } from './membership.ts';
 /** All engines of a thread use it, each during one call. */
 const entry = new JournalEntry();
 
-interface AbsorbedParts {
+interface FastMergedParts {
   readonly context: Context;
   readonly updates: Dissemination;
   readonly urgent: UrgentPath;
@@ -20,11 +20,11 @@ interface AbsorbedParts {
   readonly watcher: TableWatcher;
 }
 
-/** Acts on the changes that the table has absorbed without the engine (protocol §24.12). */
-export class AbsorbedChanges {
-  readonly #parts: AbsorbedParts;
+/** Acts on the changes that the table has merged on the fast path without the engine (protocol §24.12). */
+export class FastMergedChanges {
+  readonly #parts: FastMergedParts;
 
-  constructor(parts: AbsorbedParts) {
+  constructor(parts: FastMergedParts) {
     this.#parts = parts;
   }
 

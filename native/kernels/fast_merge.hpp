@@ -1,4 +1,4 @@
-// Which datagrams the member table merges without the engine. The specification is src/kernels/js/absorb.ts.
+// Which datagrams the member table merges without the engine. The specification is src/kernels/js/fast-merge.ts.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +17,10 @@ inline std::span<const uint8_t> bytes_or_none(const RecordView& view, uint32_t o
   return view.is_inside(offset, length) ? view.bytes(offset, length) : std::span<const uint8_t>{};
 }
 
-inline bool is_usual_datagram(const MemberRows& rows, Interner& names, Interner& profiles, const RecordView& view,
-                              uint32_t first, uint32_t count, std::span<const uint8_t> ip, uint32_t port) {
+inline bool is_common_datagram(const MemberRows& rows, Interner& names, Interner& profiles, const RecordView& view,
+                               uint32_t first, uint32_t count, std::span<const uint8_t> ip, uint32_t port) {
   using namespace layout;
-  const uint32_t allowed = rows.word(table::absorbs);
+  const uint32_t allowed = rows.word(table::fastPath);
   if (allowed == 0 || count == 0 || uint64_t{rows.word(table::unread)} + count > journal::entries) return false;
   for (uint32_t i = first; i < first + count; i++) {
     const Record record = view.record(i);
@@ -36,18 +36,18 @@ inline bool is_usual_datagram(const MemberRows& rows, Interner& names, Interner&
     return rows.is_used(slot) && rows.row(slot).status <= status::suspect &&
            Profile(profiles.bytes(rows.row(slot).profile_id)).is_at(port, ip);
   };
-  if ((allowed & absorb::fromLeader) != 0 && is_sender(rows.word(table::leader) - 1)) return true;
-  if ((allowed & absorb::fromOrigin) == 0) return false;
+  if ((allowed & fast_path::fromLeader) != 0 && is_sender(rows.word(table::leader) - 1)) return true;
+  if ((allowed & fast_path::fromOrigin) == 0) return false;
   const Record head = view.record(first);
   const auto origin = head.kind == message::dead ? bytes_or_none(view, head.from_offset, head.from_length)
                                                  : bytes_or_none(view, head.name_offset, head.name_length);
   return is_sender(rows.slot_of(names.lookup(origin.data(), origin.size())));
 }
 
-inline bool is_usual_update(const MemberRows& rows, Interner& profiles, const RecordView& view, const Record& record,
-                            uint32_t claim, uint32_t slot) {
+inline bool is_common_update(const MemberRows& rows, Interner& profiles, const RecordView& view, const Record& record,
+                             uint32_t claim, uint32_t slot) {
   using namespace layout;
-  if (slot == MemberRows::kNone) return claim != status::alive || (rows.word(table::absorbs) & absorb::joins) != 0;
+  if (slot == MemberRows::kNone) return claim != status::alive || (rows.word(table::fastPath) & fast_path::joins) != 0;
   const Row& row = rows.row(slot);
   for (const uint32_t watched : {table::selfSlot, table::successor, table::predecessor, table::leader})
     if (rows.word(watched) == slot + 1) return false;

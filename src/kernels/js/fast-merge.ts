@@ -1,7 +1,7 @@
 // Which datagrams the member table merges without the engine (protocol §24.12).
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import { ABSORB, type PacketCodec, PROFILE } from '../contract.ts';
+import { FAST_PATH, type PacketCodec, PROFILE } from '../contract.ts';
 import { JOURNAL, RECORD, ROW, TABLE } from '../layout.ts';
 import type { JsInterner } from './interner.ts';
 import type { MemberRows } from './member-rows.ts';
@@ -13,7 +13,7 @@ const WATCHED = [TABLE.selfSlot, TABLE.successor, TABLE.predecessor, TABLE.leade
  * True when the records of a datagram are all alive messages, leaves and confirmed deaths, the journal has space for
  * them, and the sender is a living member: our leader, or the origin of the first update.
  */
-export function isUsualDatagram(
+export function isCommonDatagram(
   rows: MemberRows,
   { names, profiles }: Readonly<Record<'names' | 'profiles', JsInterner>>,
   { u8, u32, recordsOffset }: PacketCodec,
@@ -21,7 +21,7 @@ export function isUsualDatagram(
   count: number,
   from: Address,
 ): boolean {
-  const allowed = rows.word(TABLE.absorbs);
+  const allowed = rows.word(TABLE.fastPath);
   if (allowed === 0 || count === 0 || rows.word(TABLE.unread) + count > JOURNAL.entries) return false;
   const word = (offset: number): number => u32[offset >>> 2] as number;
   const head = recordsOffset + first * RECORD.stride;
@@ -33,8 +33,9 @@ export function isUsualDatagram(
     if (word(at + RECORD.fromLength) !== length) return false;
     if (!sameBytes(u8, word(at + RECORD.fromOffset), u8, word(at + RECORD.nameOffset), length)) return false;
   }
-  if ((allowed & ABSORB.fromLeader) !== 0 && isLivingAt(rows, profiles, rows.word(TABLE.leader) - 1, from)) return true;
-  if ((allowed & ABSORB.fromOrigin) === 0) return false;
+  if ((allowed & FAST_PATH.fromLeader) !== 0 && isLivingAt(rows, profiles, rows.word(TABLE.leader) - 1, from))
+    return true;
+  if ((allowed & FAST_PATH.fromOrigin) === 0) return false;
   const origin = head + (u8[head + RECORD.kind] === MESSAGE.dead ? RECORD.fromOffset : RECORD.nameOffset);
   return isLivingAt(rows, profiles, rows.slotOf(names.lookupAt(u8, word(origin), word(origin + 4))), from);
 }
@@ -43,7 +44,7 @@ export function isUsualDatagram(
  * True when the record at `at`, which claims a status for the member in `slot` (-1 = unknown), changes nothing, or
  * only something on which the engine can act later and without the record.
  */
-export function isUsualUpdate(
+export function isCommonUpdate(
   rows: MemberRows,
   profiles: JsInterner,
   codec: PacketCodec,
@@ -51,7 +52,7 @@ export function isUsualUpdate(
   claim: number,
   slot: number,
 ): boolean {
-  if (slot < 0) return claim !== STATUS.alive || (rows.word(TABLE.absorbs) & ABSORB.joins) !== 0;
+  if (slot < 0) return claim !== STATUS.alive || (rows.word(TABLE.fastPath) & FAST_PATH.joins) !== 0;
   for (const watched of WATCHED) if (rows.word(watched) === slot + 1) return false;
   const row = rows.at(slot);
   const status = rows.u8[row + ROW.status];

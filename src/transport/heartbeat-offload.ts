@@ -12,10 +12,10 @@ export interface Heartbeat {
 
 /**
  * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
- * packets of an idle member, and repeat the same bytes, also with encryption. So a driver can deal with them without the
- * engine.
+ * packets of an idle member, and repeat the same bytes, also with encryption. So a driver can deal with them without
+ * the engine.
  */
-export interface HeartbeatKeeper {
+export interface HeartbeatOffload {
   /**
    * Sends this packet every `everyMs`, first at `firstMs`, or else when the packet that it replaces was due.
    */
@@ -23,7 +23,7 @@ export interface HeartbeatKeeper {
   /** Sends no more packets. */
   rest(): void;
   /**
-   * From now on the keeper takes packets from this address with these bytes. When none has come for `timeoutMs`, it
+   * From now on the offload takes packets from this address with these bytes. When none has come for `timeoutMs`, it
    * stops taking them and calls GossipEngine.handleSilence().
    */
   listen(heartbeat: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void;

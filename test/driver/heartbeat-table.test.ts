@@ -1,30 +1,35 @@
-// Members of the fast profile whose heartbeats are kept by a board: their engines do not run for each heartbeat.
+// Members of the fast profile whose heartbeats are kept by a heartbeat table: their engines do not run for each
+// heartbeat.
 import { describe, expect, it } from 'vitest';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
-import { HeartbeatBoard, ONE_ROW } from '../../src/transport/heartbeat-board.ts';
+import { HeartbeatTable, ONE_ROW } from '../../src/transport/heartbeat-table.ts';
 import type { Address } from '../../src/util/address.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { Group, type TestNode } from '../helpers/pair.ts';
 
-/** A group that looks at its board every ms, as a driver does every few ms. */
+/** A group that looks at its heartbeat table every ms, as a driver does every few ms. */
 class KeptGroup extends Group {
-  readonly board: HeartbeatBoard;
+  readonly heartbeatTable: HeartbeatTable;
   /** Packets that reached engines. */
   handed = 0;
   readonly #rows: TestNode[];
 
   constructor(count: number, options: Partial<EngineConfig> = {}, key?: Uint8Array) {
     super({ preset: fast });
-    this.board = new HeartbeatBoard({ ...ONE_ROW, rows: count });
+    this.heartbeatTable = new HeartbeatTable({ ...ONE_ROW, rows: count });
     this.#rows = Array.from({ length: count }, (_, row) =>
-      this.add(`n${row}`, { ...options, keyring: key && Keyring.create([], key), heartbeats: this.board.keeper(row) }),
+      this.add(`n${row}`, {
+        ...options,
+        keyring: key && Keyring.create([], key),
+        heartbeats: this.heartbeatTable.keeper(row),
+      }),
     );
     this.joinAll();
     this.run(5000);
   }
 
   override inject(from: Address, to: TestNode, bytes: Uint8Array): void {
-    if (this.board.take(this.#rows.indexOf(to), this.nowMs, from, bytes)) return;
+    if (this.heartbeatTable.take(this.#rows.indexOf(to), this.nowMs, from, bytes)) return;
     this.handed++;
     super.inject(from, to, bytes);
   }
@@ -32,21 +37,21 @@ class KeptGroup extends Group {
   override run(ms: number): void {
     for (let i = 0; i < ms; i++) {
       super.run(1);
-      this.board.tend(this.nowMs, (row, to, packet) => {
+      this.heartbeatTable.tend(this.nowMs, (row, to, packet) => {
         const target = [...this.nodes.values()].find(
           ({ address }) => address.port === to.port && `${address.ip}` === `${to.ip}`,
         );
         if (target?.isUp) this.inject((this.#rows[row] as TestNode).address, target, packet);
       });
       for (const [row, node] of this.#rows.entries())
-        if (this.board.endSilence(row, this.nowMs))
+        if (this.heartbeatTable.endSilence(row, this.nowMs))
           this.act(node, (engine, nowMs) => engine.handleSilence(nowMs, nowMs));
     }
   }
 
   override crash(name: string): void {
     super.crash(name);
-    this.board.stop(this.#rows.indexOf(this.node(name)));
+    this.heartbeatTable.stop(this.#rows.indexOf(this.node(name)));
   }
 
   /** ms until all others know that a member is dead. */
@@ -74,7 +79,7 @@ const ROTATION = [
 ] as const;
 const NO_PROBES = { probeIntervalMs: 3_600_000, gossipIntervalMs: 0, pushPullIntervalMs: 0 };
 
-describe('a board of heartbeats', () => {
+describe('a heartbeat table of heartbeats', () => {
   it.each([undefined, KEY])('heartbeats are sent, taken and counted, and engines see none of them (%#)', (key) => {
     const group = new KeptGroup(4, NO_PROBES, key);
     const before = { sent: group.sum('ringBeatsSent'), all: group.sum('packetsReceived') };
@@ -86,7 +91,7 @@ describe('a board of heartbeats', () => {
     expect(group.sum('suspicionsStarted')).toBe(0);
   });
 
-  it('a dead member is found as soon as without a board', () => {
+  it('a dead member is found as soon as without a heartbeat table', () => {
     const group = new KeptGroup(8, NO_PROBES);
     expect(group.kill('n3')).toBeLessThan(1000);
     // The ring has closed: the neighbours of the dead member watch each other.
@@ -100,7 +105,7 @@ describe('a board of heartbeats', () => {
   it('a member that stops expecting a heartbeat gets it from its socket as usual', () => {
     const group = new KeptGroup(2, NO_PROBES);
     group.handed = 0;
-    group.board.stop(0);
+    group.heartbeatTable.stop(0);
     group.run(1000);
     expect(group.handed).toBeGreaterThan(0);
   });
@@ -131,7 +136,7 @@ describe('a board of heartbeats', () => {
     expect([group.node('n0').status('n2'), group.node('n0').status('n1')]).toEqual([2, 0]);
   });
 
-  it('a member without a board accepts repeated encrypted heartbeats, and its own are heard', () => {
+  it('a member without a heartbeat table accepts repeated encrypted heartbeats, and its own are heard', () => {
     const group = new KeptGroup(1, NO_PROBES, KEY);
     const plain = group.add('plain', { ...NO_PROBES, keyring: Keyring.create([], KEY) });
     group.act(plain, (engine, nowMs) => engine.join(nowMs, [group.node('n0').address]));
@@ -144,9 +149,9 @@ describe('a board of heartbeats', () => {
 
   it('the longer timeout after a bad phase ends', () => {
     const group = new KeptGroup(4, { gossipIntervalMs: 0, pushPullIntervalMs: 0 });
-    const marginMs = () => Math.max(...Array.from(group.board.dueMs)) - group.nowMs;
+    const marginMs = () => Math.max(...Array.from(group.heartbeatTable.dueMs)) - group.nowMs;
     for (let i = 0; i < 8; i++) {
-      for (let row = 0; row < 4; row++) group.board.pause(row, group.nowMs + 400);
+      for (let row = 0; row < 4; row++) group.heartbeatTable.pause(row, group.nowMs + 400);
       group.run(400);
     }
     group.run(1);
@@ -160,22 +165,22 @@ describe('a board of heartbeats', () => {
 
   it('a member of another profile sends no heartbeats to members of the fast one', () => {
     const group = new KeptGroup(3, NO_PROBES);
-    const board = new HeartbeatBoard(ONE_ROW);
-    const plain = group.add('plain', { ringIntervalMs: 0, heartbeats: board.keeper(0) });
+    const heartbeatTable = new HeartbeatTable(ONE_ROW);
+    const plain = group.add('plain', { ringIntervalMs: 0, heartbeats: heartbeatTable.keeper(0) });
     group.act(plain, (engine, nowMs) => engine.join(nowMs, [group.node('n0').address]));
     group.run(3000);
     expect(plain.engine.aliveCount).toBe(4);
     let heartbeats = 0;
-    board.tend(group.nowMs, () => heartbeats++);
+    heartbeatTable.tend(group.nowMs, () => heartbeats++);
     expect(heartbeats).toBe(0);
   });
 });
 
 it('rows keep their phases after a pause, so that their heartbeats do not fall into step', () => {
-  const board = new HeartbeatBoard({ ...ONE_ROW, rows: 3 });
+  const heartbeatTable = new HeartbeatTable({ ...ONE_ROW, rows: 3 });
   const to = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
-  for (const row of [0, 1, 2]) board.keeper(row).send(Uint8Array.of(1), to, 10 + 80 * row, 250);
+  for (const row of [0, 1, 2]) heartbeatTable.keeper(row).send(Uint8Array.of(1), to, 10 + 80 * row, 250);
   const sent: string[] = [];
-  for (let nowMs = 1000; nowMs < 1250; nowMs++) board.tend(nowMs, (row) => sent.push(`${row} at ${nowMs}`));
+  for (let nowMs = 1000; nowMs < 1250; nowMs++) heartbeatTable.tend(nowMs, (row) => sent.push(`${row} at ${nowMs}`));
   expect(sent.slice(3)).toEqual(['0 at 1010', '1 at 1090', '2 at 1170']);
 });

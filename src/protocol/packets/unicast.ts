@@ -13,13 +13,13 @@ import type { Context } from '../table/context.ts';
 import { type Outbox, SEND } from './outbox.ts';
 import type { Streams } from './streams.ts';
 
-interface MailOptions extends SendOptions {
+interface UnicastOptions extends SendOptions {
   /** Bytes of the payload that do not come from the program. */
   readonly wrapping?: number;
 }
 
 /** Sends messages of programs and layers to one receiver each. */
-export class Mail {
+export class Unicast {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #streams: Streams;
@@ -40,7 +40,7 @@ export class Mail {
   }
 
   /** `slot` is that of the receiver, -1 when it is no member. Throws ERR_MESSAGE_TOO_LARGE. */
-  send(nowMs: number, type: number, to: Address, slot: number, payload: Uint8Array, options: MailOptions): void {
+  send(nowMs: number, type: number, to: Address, slot: number, payload: Uint8Array, options: UnicastOptions): void {
     const { isReliable = false, done = () => {}, wrapping = 0 } = options;
     const limit = this.limit(isReliable);
     if (payload.length > limit) {
@@ -100,7 +100,7 @@ export class Mail {
     to: Address,
     slot: number,
     payload: Uint8Array,
-    { isDense = false, tail, done }: MailOptions,
+    { isDense = false, tail, done }: UnicastOptions,
   ): void {
     const { config, self } = this.#context;
     const from = config.extensions ? self.name : undefined;

@@ -1,14 +1,14 @@
 import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import type { Clock } from '../util/clock.ts';
-import type { Heartbeat, HeartbeatKeeper, Traffic } from './heartbeat-keeper.ts';
-import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
+import { DATAGRAM, HEARTBEAT_HEADER, LATE_MS, ROW } from './heartbeat-layout.ts';
+import type { Heartbeat, HeartbeatOffload, Traffic } from './heartbeat-offload.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const NOWHERE: Address = { ip: new Uint8Array(0), port: 0 };
 const COUNTERS = ['packetsSent', 'bytesSent', 'packetsReceived', 'bytesReceived', 'packetsDropped'] as const;
 
-export interface BoardShape {
+export interface HeartbeatTableShape {
   readonly rows: number;
   /** Longest heartbeat, a multiple of 8. */
   readonly packetBytes: number;
@@ -19,15 +19,15 @@ export interface BoardShape {
 }
 
 /** One member, with the longest names, label and encryption. */
-export const ONE_ROW: BoardShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
+export const ONE_ROW: HeartbeatTableShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
 
 /**
- * Keeps the heartbeats of one member, or of thousands. Engines write their rows through a keeper. The addon's
+ * Keeps the heartbeats of one member, or of thousands. Engines write their rows through an offload. The addon's
  * socket sends and recognises the heartbeats, so JavaScript runs only for an alarm. take(), renew() and tend() are
  * the twin of that kernel, for node:dgram.
  */
-export class HeartbeatBoard {
-  readonly shape: BoardShape;
+export class HeartbeatTable {
+  readonly shape: HeartbeatTableShape;
   readonly memory: Uint8Array;
   /** Set by whoever calls tend(): `wakeMs` has become earlier. */
   onEarlier: () => void = () => {};
@@ -39,134 +39,136 @@ export class HeartbeatBoard {
   readonly #rowsAt: number;
   readonly #stride: number;
 
-  constructor(shape: BoardShape) {
+  constructor(shape: HeartbeatTableShape) {
     const { rows, packetBytes, stepMs } = shape;
     this.shape = shape;
-    this.#rowsAt = BOARD.headerBytes + 16 * rows;
+    this.#rowsAt = HEARTBEAT_HEADER.headerBytes + 16 * rows;
     this.#stride = ROW.datagrams + 4 * (DATAGRAM.bytes + packetBytes);
     const buffer = new ArrayBuffer(this.#rowsAt + rows * this.#stride);
     this.memory = new Uint8Array(buffer);
     this.#f64 = new Float64Array(buffer);
     this.#u16 = new Uint16Array(buffer);
     this.#view = new DataView(buffer);
-    this.#sendMs = new Float64Array(buffer, BOARD.headerBytes, rows).fill(NEVER);
-    this.#dueMs = new Float64Array(buffer, BOARD.headerBytes + 8 * rows, rows).fill(NEVER);
-    this.#set(BOARD.stepMs, stepMs);
-    this.#set(BOARD.wakeMs, NEVER);
+    this.#sendMs = new Float64Array(buffer, HEARTBEAT_HEADER.headerBytes, rows).fill(NEVER);
+    this.#dueMs = new Float64Array(buffer, HEARTBEAT_HEADER.headerBytes + 8 * rows, rows).fill(NEVER);
+    this.#set(HEARTBEAT_HEADER.stepMs, stepMs);
+    this.#set(HEARTBEAT_HEADER.wakeMs, NEVER);
   }
 
   /** Sets the addon's clock to that of the engines. It stands at 0 until then. */
   setClock(nowMs: number, isRunning = true): void {
-    this.#set(BOARD.originMs, Number(process.hrtime.bigint()) / 1e6 - nowMs);
-    this.#set(BOARD.stoppedMs, isRunning ? NEVER : nowMs);
+    this.#set(HEARTBEAT_HEADER.originMs, Number(process.hrtime.bigint()) / 1e6 - nowMs);
+    this.#set(HEARTBEAT_HEADER.stoppedMs, isRunning ? NEVER : nowMs);
     this.onEarlier();
   }
 
   /** The time of the next tend(). */
   get wakeMs(): number {
-    return this.#get(BOARD.wakeMs);
+    return this.#get(HEARTBEAT_HEADER.wakeMs);
   }
 
   /** When the cause of the last alarm was due. */
   get alarmMs(): number {
-    return this.#get(BOARD.alarmMs);
+    return this.#get(HEARTBEAT_HEADER.alarmMs);
   }
 
   /** While this is set, the addon passes all datagrams on, so that the owner can drop some before take(). */
   set isBypassed(isBypassed: boolean) {
-    this.#set(BOARD.isBypassed, Number(isBypassed));
+    this.#set(HEARTBEAT_HEADER.isBypassed, Number(isBypassed));
   }
 
   /** Adds what the addon has sent and taken since the last call. */
   moveCounters(stats: Record<(typeof COUNTERS)[number], number>): void {
     for (const counter of COUNTERS) {
-      stats[counter] += this.#get(BOARD[counter]);
-      this.#set(BOARD[counter], 0);
+      stats[counter] += this.#get(HEARTBEAT_HEADER[counter]);
+      this.#set(HEARTBEAT_HEADER[counter], 0);
     }
   }
 
-  /** The keeper for the engine of a row. Call this once per engine. */
-  keeper(row: number): HeartbeatKeeper {
+  /** The offload for the engine of a row. Call this once per engine. */
+  keeper(row: number): HeartbeatOffload {
     this.stop(row);
     this.memory.fill(0, this.#rowAt(row), this.#rowAt(row + 1));
-    return new HeartbeatBoard.#Keeper(this, row);
+    return new HeartbeatTable.#Offload(this, row);
   }
 
   /** A class, because V8 keeps an object literal with getters as a slow table. */
-  static readonly #Keeper = class implements HeartbeatKeeper {
-    readonly #board: HeartbeatBoard;
+  static readonly #Offload = class implements HeartbeatOffload {
+    readonly #heartbeatTable: HeartbeatTable;
     readonly #row: number;
     readonly #at: number;
 
-    constructor(board: HeartbeatBoard, row: number) {
-      this.#board = board;
+    constructor(heartbeatTable: HeartbeatTable, row: number) {
+      this.#heartbeatTable = heartbeatTable;
       this.#row = row;
-      this.#at = board.#rowAt(row);
+      this.#at = heartbeatTable.#rowAt(row);
     }
     send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void {
-      const board = this.#board;
-      board.#write(board.#outgoingAt(this.#row), to, packet);
-      board.#set(this.#at + ROW.everyMs, everyMs);
-      if (firstMs !== undefined) board.#plan(board.#sendMs, this.#row, firstMs);
+      const heartbeatTable = this.#heartbeatTable;
+      heartbeatTable.#write(heartbeatTable.#outgoingAt(this.#row), to, packet);
+      heartbeatTable.#set(this.#at + ROW.everyMs, everyMs);
+      if (firstMs !== undefined) heartbeatTable.#plan(heartbeatTable.#sendMs, this.#row, firstMs);
     }
     rest(): void {
-      this.#board.#sendMs[this.#row] = NEVER;
+      this.#heartbeatTable.#sendMs[this.#row] = NEVER;
     }
     listen({ datagram, plain, digestAt }: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void {
-      const board = this.#board;
+      const heartbeatTable = this.#heartbeatTable;
       this.ignore();
-      if (datagram.length > board.shape.packetBytes) return;
-      board.#write(this.#at + ROW.datagrams, from, datagram);
-      board.#write(board.#plainAt(this.#row), from, plain);
-      board.#set(this.#at + ROW.digestAt, digestAt);
-      board.#set(this.#at + ROW.isRenewed, 0);
-      board.#set(this.#at + ROW.heardMs, nowMs);
+      if (datagram.length > heartbeatTable.shape.packetBytes) return;
+      heartbeatTable.#write(this.#at + ROW.datagrams, from, datagram);
+      heartbeatTable.#write(heartbeatTable.#plainAt(this.#row), from, plain);
+      heartbeatTable.#set(this.#at + ROW.digestAt, digestAt);
+      heartbeatTable.#set(this.#at + ROW.isRenewed, 0);
+      heartbeatTable.#set(this.#at + ROW.heardMs, nowMs);
       this.setTimeoutMs(timeoutMs);
-      board.#plan(board.#dueMs, this.#row, nowMs + timeoutMs);
+      heartbeatTable.#plan(heartbeatTable.#dueMs, this.#row, nowMs + timeoutMs);
     }
     renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean {
-      return this.#board.renew(this.#row, nowMs, from, datagram, plain);
+      return this.#heartbeatTable.renew(this.#row, nowMs, from, datagram, plain);
     }
     takeDigest(): number | undefined {
-      const board = this.#board;
-      if (board.#get(this.#at + ROW.isRenewed) === 0) return undefined;
-      board.#set(this.#at + ROW.isRenewed, 0);
-      return board.#view.getUint32(board.#plainAt(this.#row) + DATAGRAM.bytes + board.#get(this.#at + ROW.digestAt));
+      const heartbeatTable = this.#heartbeatTable;
+      if (heartbeatTable.#get(this.#at + ROW.isRenewed) === 0) return undefined;
+      heartbeatTable.#set(this.#at + ROW.isRenewed, 0);
+      return heartbeatTable.#view.getUint32(
+        heartbeatTable.#plainAt(this.#row) + DATAGRAM.bytes + heartbeatTable.#get(this.#at + ROW.digestAt),
+      );
     }
     offerAck(start: Uint8Array): void {
-      const board = this.#board;
-      const at = board.#plainAt(this.#row) + DATAGRAM.bytes + board.shape.packetBytes;
-      board.#write(at, NOWHERE, start.length > board.shape.packetBytes ? NOWHERE.ip : start);
+      const heartbeatTable = this.#heartbeatTable;
+      const at = heartbeatTable.#plainAt(this.#row) + DATAGRAM.bytes + heartbeatTable.shape.packetBytes;
+      heartbeatTable.#write(at, NOWHERE, start.length > heartbeatTable.shape.packetBytes ? NOWHERE.ip : start);
     }
     moveFinished(stats: Traffic): boolean {
-      const board = this.#board;
+      const heartbeatTable = this.#heartbeatTable;
       const at = this.#at;
-      if (board.#get(at + ROW.finished) === 0) return false;
-      const acks = board.#get(at + ROW.acks) | 0;
-      stats.packetsReceived += board.#get(at + ROW.finished) | 0;
-      stats.bytesReceived += board.#get(at + ROW.finishedBytes) | 0;
+      if (heartbeatTable.#get(at + ROW.finished) === 0) return false;
+      const acks = heartbeatTable.#get(at + ROW.acks) | 0;
+      stats.packetsReceived += heartbeatTable.#get(at + ROW.finished) | 0;
+      stats.bytesReceived += heartbeatTable.#get(at + ROW.finishedBytes) | 0;
       stats.packetsSent += acks;
-      stats.bytesSent += board.#get(at + ROW.ackBytes) | 0;
-      board.memory.fill(0, at + ROW.finished, at + ROW.datagrams);
+      stats.bytesSent += heartbeatTable.#get(at + ROW.ackBytes) | 0;
+      heartbeatTable.memory.fill(0, at + ROW.finished, at + ROW.datagrams);
       return acks > 0;
     }
     setTimeoutMs(timeoutMs: number): void {
-      this.#board.#set(this.#at + ROW.timeoutMs, timeoutMs);
+      this.#heartbeatTable.#set(this.#at + ROW.timeoutMs, timeoutMs);
     }
     ignore(): void {
-      this.#board.#dueMs[this.#row] = NEVER;
+      this.#heartbeatTable.#dueMs[this.#row] = NEVER;
     }
     get isListening(): boolean {
-      return this.#board.#dueMs[this.#row] !== NEVER;
+      return this.#heartbeatTable.#dueMs[this.#row] !== NEVER;
     }
     get heardMs(): number {
-      return this.#board.#get(this.#at + ROW.heardMs);
+      return this.#heartbeatTable.#get(this.#at + ROW.heardMs);
     }
     get sent(): number {
-      return this.#board.#get(this.#at + ROW.sent);
+      return this.#heartbeatTable.#get(this.#at + ROW.sent);
     }
     get taken(): number {
-      return this.#board.#get(this.#at + ROW.taken);
+      return this.#heartbeatTable.#get(this.#at + ROW.taken);
     }
   };
 
@@ -203,7 +205,7 @@ export class HeartbeatBoard {
     return true;
   }
 
-  /** See HeartbeatKeeper. */
+  /** See HeartbeatOffload. */
   renew(row: number, nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean {
     if (!this.#isExpected(row, from, datagram)) return false;
     const at = this.#rowAt(row);
@@ -243,7 +245,7 @@ export class HeartbeatBoard {
     alarm: () => void,
   ): () => void {
     let cancel: (() => void) | undefined;
-    const tend = (): void => {
+    const poll = (): void => {
       cancel = undefined;
       const exactMs = clock.now();
       // A timer may fire a fraction of a ms early.
@@ -253,7 +255,7 @@ export class HeartbeatBoard {
     };
     const plan = (): void => {
       cancel?.();
-      cancel = this.wakeMs === NEVER ? undefined : clock.after(Math.max(0, this.wakeMs - clock.now()), tend);
+      cancel = this.wakeMs === NEVER ? undefined : clock.after(Math.max(0, this.wakeMs - clock.now()), poll);
     };
     this.onEarlier = plan;
     plan();
@@ -276,9 +278,9 @@ export class HeartbeatBoard {
       sendMs = Math.min(sendMs, this.#sendMs[row] as number);
       dueMs = Math.min(dueMs, this.#dueMs[row] as number);
     }
-    this.#set(BOARD.wakeMs, Math.max(Math.min(sendMs, dueMs), nowMs + this.shape.stepMs));
+    this.#set(HEARTBEAT_HEADER.wakeMs, Math.max(Math.min(sendMs, dueMs), nowMs + this.shape.stepMs));
     const isAlarm = dueMs <= nowMs || nowMs - plannedMs >= LATE_MS;
-    if (isAlarm) this.#set(BOARD.alarmMs, Math.min(dueMs, plannedMs));
+    if (isAlarm) this.#set(HEARTBEAT_HEADER.alarmMs, Math.min(dueMs, plannedMs));
     return isAlarm;
   }
 
@@ -299,7 +301,7 @@ export class HeartbeatBoard {
   #plan(times: Float64Array, row: number, atMs: number): void {
     times[row] = atMs;
     if (atMs + this.shape.stepMs > this.wakeMs) return;
-    this.#set(BOARD.wakeMs, atMs);
+    this.#set(HEARTBEAT_HEADER.wakeMs, atMs);
     this.onEarlier();
   }
 

@@ -7,8 +7,8 @@ import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
 import { policyOf, SWIM } from './policies.ts';
-import { isLateOnWalk, lossyLinkMs, walkProbeMs } from './timing.ts';
-import { type EventOf, type StageOf, WALK_PROBE } from './transitions.ts';
+import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
+import { type EventOf, ROUND_ROBIN_PROBE, type StageOf } from './transitions.ts';
 
 /** The layers use the acks of probes. */
 export interface AckReaders {
@@ -16,8 +16,8 @@ export interface AckReaders {
   wantsAck(nowMs: number, slot: number): boolean;
 }
 
-interface Walk {
-  readonly probes: Few<WalkProbe>;
+interface RoundRobin {
+  readonly probes: Few<RoundRobinProbe>;
   readonly readers: AckReaders;
   readonly ring: { probe(slot: number): void };
   silenceMs(nowMs: number): number;
@@ -28,33 +28,34 @@ const STREAM_PING_VERSION = 3;
 const NACK_VERSION = 4;
 
 /**
- * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks indirect probers, and tries a stream. Without an
- * ack at the end of the period the member is suspected, but a late timer defers that once: the ack may be unread.
+ * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks indirect probers, and tries a stream.
+ * Without an ack at the end of the period the member is suspected, but a late timer defers that once: the ack may be
+ * unread.
  */
-export class WalkProbe extends Ping<ProbeParts> {
-  readonly #walk: Walk;
+export class RoundRobinProbe extends Ping<ProbeParts> {
+  readonly #roundRobin: RoundRobin;
   readonly #request: number;
   readonly #startUs = this.#nowUs();
-  #stage: StageOf<typeof WALK_PROBE> = 'direct';
+  #stage: StageOf<typeof ROUND_ROBIN_PROBE> = 'direct';
   #nacksExpected = 0;
   #nacksReceived = 0;
   /** The system refused our packet. Then a later ack says nothing about our own health. */
   #isUnreachable = false;
   #isAckedByStream = false;
 
-  constructor(parts: ProbeParts, walk: Walk, slot: number, request: number) {
+  constructor(parts: ProbeParts, roundRobin: RoundRobin, slot: number, request: number) {
     super(parts, slot);
-    this.#walk = walk;
+    this.#roundRobin = roundRobin;
     this.#request = request;
     const { awareness, config, members, stats, unverified } = parts.context;
     this.stepAt(this.startMs + config.probeTimeoutMs);
-    this.endAt(this.startMs + walkProbeMs(config, awareness.score));
+    this.endAt(this.startMs + roundRobinProbeMs(config, awareness.score));
     stats.probesSent++;
     // A suspect can refute at once (Lifeguard's buddy system).
     if (members.status(slot) === STATUS.suspect) this.sendAlone('suspect');
     else if (members.takeDispute(slot)) this.sendAlone('alive');
     // An update in a packet counts as sent, so do not waste it on a member that probably does not exist.
-    else this.send(!unverified.isLikelyFake(slot));
+    else this.send(!unverified.isLikelySpoofed(slot));
   }
 
   override onAck(nowMs: number, ext: number, payload: Uint8Array): void {
@@ -63,7 +64,7 @@ export class WalkProbe extends Ping<ProbeParts> {
     if (this.#stage === 'direct') {
       const tookUs = this.#nowUs() - this.#startUs;
       countRoundTrip(stats, tookUs / 1000);
-      if (this.isSameProcess) this.#walk.readers.acked(nowMs, this.slot, tookUs, payload);
+      if (this.isSameProcess) this.#roundRobin.readers.acked(nowMs, this.slot, tookUs, payload);
       if (config.probeEvents && this.isSameProcess)
         emit({ type: 'probe', member: members.info(this.slot), rttMs: nowMs - this.startMs });
     } else stats.probesAckedIndirectly++;
@@ -87,15 +88,15 @@ export class WalkProbe extends Ping<ProbeParts> {
   override onStep(nowMs: number, lateMs: number): void {
     if (this.#stage !== 'direct') return;
     const { config, stats } = this.port.context;
-    if (isLateOnWalk(config, lateMs) && this.#request === 0 && this.#isOnRing) {
+    if (isLateOnRoundRobin(config, lateMs) && this.#request === 0 && this.#isOnRing) {
       this.#take('overload');
       stats.probesDoubted++;
       this.#finish(nowMs, false);
       return;
     }
-    this.port.pace.disturb(nowMs);
+    this.port.pace.resume(nowMs);
     // A late timer must not reduce the time that others have for their answers.
-    if (isLateOnWalk(config, lateMs)) {
+    if (isLateOnRoundRobin(config, lateMs)) {
       this.endAt(this.endMs + lateMs);
       stats.verdictsDeferred++;
     }
@@ -106,7 +107,7 @@ export class WalkProbe extends Ping<ProbeParts> {
   override onEnd(nowMs: number, lateMs: number): void {
     const { awareness, config, members, reachability, scope, stats, unverified } = this.port.context;
     const { slot } = this;
-    if (this.#stage !== 'deferred' && isLateOnWalk(config, lateMs)) {
+    if (this.#stage !== 'deferred' && isLateOnRoundRobin(config, lateMs)) {
       this.#take('late timer');
       this.endAt(nowMs + config.probeTimeoutMs);
       stats.verdictsDeferred++;
@@ -138,7 +139,7 @@ export class WalkProbe extends Ping<ProbeParts> {
     stats.probesFailed++;
     const isOnRing = this.#isOnRing;
     this.#take(isOnRing && this.#nacksReceived > 0 ? 'nack' : 'silence');
-    if (this.#stage === 'ring probe') this.#walk.ring.probe(slot);
+    if (this.#stage === 'ring probe') this.#roundRobin.ring.probe(slot);
     else if (isOnRing) this.port.suspicions.accuse(nowMs, this, false, undefined);
     else this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
   }
@@ -146,18 +147,18 @@ export class WalkProbe extends Ping<ProbeParts> {
   /** True when the ring watches the member too. */
   get #isOnRing(): boolean {
     const { context } = this.port;
-    return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelyFake(this.slot);
+    return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelySpoofed(this.slot);
   }
 
-  #take(event: EventOf<typeof WALK_PROBE>): void {
-    this.#stage = WALK_PROBE.transition(this.#stage, event);
+  #take(event: EventOf<typeof ROUND_ROBIN_PROBE>): void {
+    this.#stage = ROUND_ROBIN_PROBE.transition(this.#stage, event);
   }
 
   #askOthers(nowMs: number): void {
     const { config, kernels, members, scope, unverified } = this.port.context;
     if (!this.isSameProcess) return;
     // The address of a member that probably does not exist may belong to somebody else. It gets two packets at most.
-    if (unverified.isLikelyFake(this.slot) && this.#request === 0) {
+    if (unverified.isLikelySpoofed(this.slot) && this.#request === 0) {
       this.send(false);
       return;
     }
@@ -180,7 +181,7 @@ export class WalkProbe extends Ping<ProbeParts> {
   #isOurFault(nowMs: number): boolean {
     const { context } = this.port;
     if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
-    const silenceMs = this.#walk.silenceMs(nowMs);
+    const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
     // All others were asked, and may be gone too. So only packets since then count, unless other zones may send them.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
@@ -191,7 +192,7 @@ export class WalkProbe extends Ping<ProbeParts> {
     if (ok) stats.probesAcked++;
     if (ok && !this.#isUnreachable) awareness.apply(-1);
     this.close();
-    this.#walk.probes.remove(this);
+    this.#roundRobin.probes.remove(this);
     const request = this.#request;
     if (request !== 0) emit({ type: 'done', request, ok, detail: ok ? String(nowMs - this.startMs) : 'no answer' });
   }

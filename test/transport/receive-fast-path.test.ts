@@ -7,7 +7,7 @@ import { zones } from '../../src/layers/zones/index.ts';
 import { PROFILES } from '../../src/protocol/base/config.ts';
 import { sealOptionsOf } from '../../src/protocol/base/derived.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
-import { HeartbeatBoard, ONE_ROW } from '../../src/transport/heartbeat-board.ts';
+import { HeartbeatTable, ONE_ROW } from '../../src/transport/heartbeat-table.ts';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
@@ -43,8 +43,15 @@ function makeEngine(backendName, key, label, more) {
   const backend = chooseBackend(backendName);
   const kernels = backend.createEngineKernels({ rngSeed: 1 });
   const keyring = Keyring.create([], key).useCiphers(backend.createCipher);
-  const board = new HeartbeatBoard(ONE_ROW);
-  const settings = { name: 'self', address: SELF, keyring, label, nonces: systemNonces(), heartbeats: board.keeper(0) };
+  const heartbeatTable = new HeartbeatTable(ONE_ROW);
+  const settings = {
+    name: 'self',
+    address: SELF,
+    keyring,
+    label,
+    nonces: systemNonces(),
+    heartbeats: heartbeatTable.keeper(0),
+  };
   const engine = new GossipEngine(PROFILES.fast({ ...settings, ...more }), kernels);
   const options = sealOptionsOf(engine.config, kernels);
   const seen = { events: [], answers: [] };
@@ -54,7 +61,7 @@ function makeEngine(backendName, key, label, more) {
       seen.events.push(`${event.type} ${event.member?.name}`);
   };
   engine.start(0);
-  return { engine, kernels, keyring, board, options, seal: new PacketSeal(options), seen, drain };
+  return { engine, kernels, keyring, heartbeatTable, options, seal: new PacketSeal(options), seen, drain };
 }
 
 /** With zones, the members are in another one than the engines and their peer. */
@@ -75,8 +82,8 @@ async function setUp(key, label, members, hasZones = false) {
   };
   const socket = new BatchedSocket({ ip: LOCALHOST, port: 0 }, handlers, nativeUdp());
   const { port } = await socket.open();
-  socket.keepHeartbeats({ board: native.board, now: () => 0, alarm() {} });
-  socket.absorbInto(0, native.kernels.table, addonSeal(native.options));
+  socket.keepHeartbeats({ board: native.heartbeatTable, now: () => 0, alarm() {} });
+  socket.useFastPath(0, native.kernels.table, addonSeal(native.options));
   const other = createSocket('udp4').bind(0, '127.0.0.1');
   await once(other, 'listening');
   onTestFinished(() => socket.close().then(() => void other.close()));

@@ -1,5 +1,5 @@
-// Finishes the usual datagram without JavaScript: opens it, and renews a heartbeat, answers a plain ping, or has
-// the member table absorb updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
+// Finishes a common datagram without JavaScript: opens it, and renews a heartbeat, answers a plain ping, or has
+// the member table merge updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
 // finished here goes there, with its content if it was decrypted, and is rejected and counted there.
 // No Node-API. Linux only.
 #pragma once
@@ -8,7 +8,7 @@
 #include <cstring>
 #include <vector>
 
-#include "../kernels/heartbeat_board.hpp"
+#include "../kernels/heartbeat_table.hpp"
 #include "../kernels/member_table.hpp"
 #include "../kernels/packet_codec.hpp"
 #include "aes_gcm.hpp"
@@ -20,12 +20,12 @@ enum class Outcome {
   passed_on,
   finished,
   /// Finished, and the engine has to act on it.
-  has_news,
+  has_updates,
 };
 
-class Intake {
+class ReceiveFastPath {
  public:
-  Intake() {
+  ReceiveFastPath() {
     using namespace layout;
     store(header::magic, kArenaMagic);
     store(header::kernelId, kernel_id::packetCodec);
@@ -36,8 +36,8 @@ class Intake {
     codec_.attach(arena_, sizeof arena_);
     records_.attach(arena_, sizeof arena_);
   }
-  Intake(const Intake&) = delete;
-  Intake& operator=(const Intake&) = delete;
+  ReceiveFastPath(const ReceiveFastPath&) = delete;
+  ReceiveFastPath& operator=(const ReceiveFastPath&) = delete;
 
   /// The table must live longer than its use here.
   void use_table(uint32_t row, kernels::MemberTable* table) {
@@ -68,18 +68,18 @@ class Intake {
 
   /// `send` gets the answer to a ping. With `pings_only` it merges nothing.
   template <typename Send>
-  Outcome take(kernels::HeartbeatBoard& board, uint32_t row, double now_ms, const kernels::Datagram& datagram,
+  Outcome take(kernels::HeartbeatTable& heartbeat_table, uint32_t row, double now_ms, const kernels::Datagram& datagram,
                bool pings_only, Send&& send) {
     using namespace layout;
     kernels::MemberTable* const table = row < tables_.size() ? tables_[row] : nullptr;
-    if (table == nullptr || !board.is_open(row, now_ms)) return Outcome::passed_on;
+    if (table == nullptr || !heartbeat_table.is_open(row, now_ms)) return Outcome::passed_on;
     const auto plain = open(datagram.bytes);
     if (plain.empty()) return Outcome::passed_on;
     const bool is_ping = plain[0] == message::ping;
-    if (const auto digest = is_ping ? board.renew(row, now_ms, datagram, plain) : std::nullopt)
-      return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_news;
-    const uint32_t allowed = table->rows().word(table::absorbs);
-    if (is_ping ? (allowed & absorb::pings) == 0 : allowed == 0 || pings_only) return Outcome::passed_on;
+    if (const auto digest = is_ping ? heartbeat_table.renew(row, now_ms, datagram, plain) : std::nullopt)
+      return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_updates;
+    const uint32_t allowed = table->rows().word(table::fastPath);
+    if (is_ping ? (allowed & fast_path::pings) == 0 : allowed == 0 || pings_only) return Outcome::passed_on;
     store(codec::packetsOffset + packet::offset, kInbox);
     store(codec::packetsOffset + packet::length, static_cast<uint32_t>(plain.size()));
     const uint32_t count = codec_.index(1);
@@ -89,17 +89,17 @@ class Intake {
                                                 datagram.ip, datagram.port)) {
         return Outcome::passed_on;
       }
-      const auto ack = sealed_ack(board.standing_ack(row), ping.number);
-      if (ack.empty() || ack.size() > board.packet_bytes()) return Outcome::passed_on;
-      board.count_finished(row, datagram.bytes.size(), ack.size());
+      const auto ack = sealed_ack(heartbeat_table.standing_ack(row), ping.number);
+      if (ack.empty() || ack.size() > heartbeat_table.packet_bytes()) return Outcome::passed_on;
+      heartbeat_table.count_finished(row, datagram.bytes.size(), ack.size());
       send(ack);
       return Outcome::finished;
     }
     const uint32_t unread = table->rows().word(table::unread);
     if (load(codec::skippedParts) != 0 || !table->absorb(now_ms, records_, 0, count, datagram.ip, datagram.port))
       return Outcome::passed_on;
-    board.count_finished(row, datagram.bytes.size(), 0);
-    return table->rows().word(table::unread) == unread ? Outcome::finished : Outcome::has_news;
+    heartbeat_table.count_finished(row, datagram.bytes.size(), 0);
+    return table->rows().word(table::unread) == unread ? Outcome::finished : Outcome::has_updates;
   }
 
  private:

@@ -11,14 +11,14 @@ import { stateHash } from './state-hash.ts';
  * hold only its own member, and all must share one interner. The rows are written once and copied, so ten
  * thousand tables of ten thousand rows take seconds.
  */
-export function acquaint(all: readonly EngineKernels[]): void {
+export function preloadMembers(all: readonly EngineKernels[]): void {
   const groups = new Map<Interner, EngineKernels[]>();
   for (const kernels of all) groups.set(kernels.names, [...(groups.get(kernels.names) ?? []), kernels]);
-  if (groups.size !== 1) throw new Error('hearsay: acquaint() works on tables that share their interners');
-  for (const group of groups.values()) acquaintGroup(group);
+  if (groups.size !== 1) throw new Error('hearsay: preloadMembers() works on tables that share their interners');
+  for (const group of groups.values()) preloadGroup(group);
 }
 
-function acquaintGroup(group: readonly EngineKernels[]): void {
+function preloadGroup(group: readonly EngineKernels[]): void {
   const first = group[0];
   if (first === undefined) return;
   const { names, profiles } = first;
@@ -41,7 +41,7 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
   }
   for (let i = 0; i < count; i++) {
     if (rows[i * ROW.stride + ROW.status] !== STATUS.alive)
-      throw new Error('hearsay: acquaint() takes members that are alive');
+      throw new Error('hearsay: preloadMembers() takes members that are alive');
     addReferences(names, words[(i * ROW.stride + ROW.nameId) >>> 2] as number, count - 1);
     addReferences(profiles, words[(i * ROW.stride + ROW.profileId) >>> 2] as number, count - 1);
   }
@@ -51,7 +51,7 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
  * Copies the members of `source` to other tables. All tables must share its interners, and their own members
  * must be rows of `source`. Afterwards nobody has updates to pass on.
  */
-export function acquaintLike(source: EngineKernels, others: readonly EngineKernels[]): void {
+export function preloadMembersLike(source: EngineKernels, others: readonly EngineKernels[]): void {
   const { table: from, names, profiles } = source;
   const word = (offset: number): number => from.u32[offset >>> 2] as number;
   const count = word(TABLE.rowTop);
@@ -74,7 +74,7 @@ export function acquaintLike(source: EngineKernels, others: readonly EngineKerne
     const profileId = table.u32[(own + ROW.profileId) >>> 2] as number;
     queue.invalidate(nameId);
     const slot = (slotOf[nameId] as number) - 1;
-    if (slot < 0) throw new Error('hearsay: acquaintLike() takes tables whose members the source has');
+    if (slot < 0) throw new Error('hearsay: preloadMembersLike() takes tables whose members the source has');
     install({ table, names, rows, order, slotOf, digests }, slot);
     // The table already had one reference to its own row.
     addReferences(names, nameId, -1);
