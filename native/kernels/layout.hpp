@@ -60,7 +60,8 @@
   X(outCapacity, 88) X(outCount, 92) X(need, 96) X(aliveCount, 100) X(suspectCount, 104) X(deadCount, 108)            \
   X(leftCount, 112) X(leaving, 116) X(pickCapacity, 120) X(defaultPort, 124) X(deadReclaimMs, 128)                    \
   X(leapMs, 136) X(nameDigest, 144) X(stateDigest, 148) X(journalEnd, 152) X(unread, 156) X(successor, 160)           \
-  X(predecessor, 164) X(leader, 168) X(fastPath, 172) X(changedMs, 176) X(journalOffset, 192) X(outOffset, 4288)
+  X(predecessor, 164) X(leader, 168) X(fastPath, 172) X(changedMs, 176) X(secondNameDigest, 184)                      \
+  X(secondStateDigest, 188) X(journalOffset, 192) X(outOffset, 4288)
 
 #define HEARSAY_JOURNAL(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(nameId, 12) X(accuser, 16)      \

@@ -180,8 +180,11 @@ class MemberTable {
   /// Takes a row out of the digests before it changes, and puts it back afterwards.
   void tally(const Row& row, uint32_t sign) {
     if (row.status > layout::status::suspect) return;
+    const uint32_t state = state_hash(row.position, row.incarnation, row.ext);
     rows_.word(layout::table::nameDigest) += sign * row.position;
-    rows_.word(layout::table::stateDigest) += sign * state_hash(row.position, row.incarnation, row.ext);
+    rows_.word(layout::table::stateDigest) += sign * state;
+    rows_.word(layout::table::secondNameDigest) += sign * second_hash(row.position);
+    rows_.word(layout::table::secondStateDigest) += sign * second_hash(state);
   }
 
   /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a

@@ -25,4 +25,6 @@ inline uint32_t state_hash(uint32_t position, uint32_t incarnation, uint32_t ext
   return mix_bits(position ^ mix_bits(incarnation ^ ((ext & (layout::ext::stalled | layout::ext::state)) << 24)));
 }
 
+inline uint32_t second_hash(uint32_t term) { return mix_bits(term ^ 0x9e3779b9u); }
+
 }  // namespace hearsay::kernels

@@ -184,6 +184,8 @@ export const TABLE = {
   leader: 168,
   fastPath: 172, // FAST_PATH bits. Written by the engine
   changedMs: 176, // f64: when a living member last joined, failed or left
+  secondNameDigest: 184, // the same two sums over secondHash() of each term, for those who compare 64 bits
+  secondStateDigest: 188,
   journalOffset: 192,
   outOffset: 4288,
 } as const;

@@ -7,6 +7,7 @@ import { grownMemberTableArena } from '../../src/kernels/arenas/member-table.ts'
 import { stateHash } from '../../src/kernels/arenas/state-hash.ts';
 import { type Arena, FAST_PATH, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
+import { mixBits } from '../../src/util/hash.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
@@ -254,14 +255,19 @@ function brokenInvariant(rig: Rig): string | undefined {
   if ((rig.word(HEADER.seq) & 1) !== 0) return 'the sequence is odd';
   const { u8, u32, rowsOffset } = rig.table;
   const order = rig.order();
-  const digests = new Uint32Array(2);
+  const digests = new Uint32Array(4);
   for (const at of Array.from(order, (slot) => rowsOffset + slot * ROW.stride)) {
     if (u8[at + ROW.status] > STATUS.suspect) continue;
     const position = ringPosition(rig.names.bytes(u32[(at + ROW.nameId) >>> 2]));
     digests[0] += position;
-    digests[1] += stateHash(position, u32[(at + ROW.incarnation) >>> 2], u32[(at + ROW.ext) >>> 2]);
+    const state = stateHash(position, u32[(at + ROW.incarnation) >>> 2], u32[(at + ROW.ext) >>> 2]);
+    digests[1] += state;
+    // Released members compute these two from their rows.
+    digests[2] += mixBits(position ^ 0x9e3779b9);
+    digests[3] += mixBits(state ^ 0x9e3779b9);
   }
-  if (digests[0] !== rig.word(TABLE.nameDigest) || digests[1] !== rig.word(TABLE.stateDigest)) return 'digests';
+  const kept = [TABLE.nameDigest, TABLE.stateDigest, TABLE.secondNameDigest, TABLE.secondStateDigest];
+  if (kept.some((field, i) => digests[i] !== rig.word(field))) return 'digests';
   for (const slot of order) {
     const at = rowsOffset + slot * ROW.stride;
     if (rig.table.slotOf(u32[(at + ROW.nameId) >>> 2] as number) !== slot) return `name of slot ${slot}`;

@@ -3,7 +3,7 @@ import type { EngineKernels, Interner } from '../contract.ts';
 import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../layout.ts';
 import { internerEntry } from './interner.ts';
 import { grownMemberTableArena } from './member-table.ts';
-import { stateHash } from './state-hash.ts';
+import { secondHash, stateHash } from './state-hash.ts';
 
 /**
  * Starts a simulation in which everybody knows everybody. Afterwards each table lists the local members of
@@ -92,16 +92,19 @@ interface Installation {
   readonly digests: Uint32Array;
 }
 
-/** TABLE.nameDigest and TABLE.stateDigest of rows that are all alive. */
+const DIGESTS = [TABLE.nameDigest, TABLE.stateDigest, TABLE.secondNameDigest, TABLE.secondStateDigest] as const;
+
+/** The DIGESTS of rows that are all alive. */
 function digestsOf(rows: Uint32Array): Uint32Array {
-  let [nameDigest, stateDigest] = [0, 0];
+  const sums = new Uint32Array(DIGESTS.length);
   for (let at = 0; at < rows.byteLength; at += ROW.stride) {
     const word = (field: number): number => rows[(at + field) >>> 2] as number;
     const position = word(ROW.position);
-    nameDigest += position;
-    stateDigest += stateHash(position, word(ROW.incarnation), word(ROW.ext));
+    const state = stateHash(position, word(ROW.incarnation), word(ROW.ext));
+    for (const [i, term] of [position, state, secondHash(position), secondHash(state)].entries())
+      sums[i] = (sums[i] as number) + term;
   }
-  return Uint32Array.of(nameDigest, stateDigest);
+  return sums;
 }
 
 /** Writes the rows, all of them alive, into a table whose own member is in `slot`. */
@@ -119,7 +122,7 @@ function install({ table, names, rows, order, slotOf, digests }: Installation, s
   if (slot > 0) u8[rowsOffset + ROW.generation] = (u8[rowsOffset + ROW.generation] as number) + 1;
   u32.set(order, orderOffset >>> 2);
   u32.set(slotOf, slotOfOffset >>> 2);
-  u32.set(digests, TABLE.nameDigest >>> 2);
+  for (const [i, field] of DIGESTS.entries()) u32[field >>> 2] = digests[i] as number;
   u32[HEADER.live >>> 2] = count;
   u32[TABLE.rowTop >>> 2] = count;
   u32[TABLE.aliveCount >>> 2] = count;

@@ -1,7 +1,7 @@
 import { sfc32Below } from '../../util/prng.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { type MemberTableSections, memberTableSections } from '../arenas/member-table.ts';
-import { stateHash } from '../arenas/state-hash.ts';
+import { secondHash, stateHash } from '../arenas/state-hash.ts';
 import { type Arena, CHANGE_FLAG, CHANGE_KIND } from '../contract.ts';
 import { CHANGE, HEADER, JOURNAL, ROW, ROW_FLAG, TABLE } from '../layout.ts';
 
@@ -179,6 +179,8 @@ export class MemberRows {
     const state = stateHash(position, this.word(at + ROW.incarnation), this.word(at + ROW.ext));
     this.setWord(TABLE.nameDigest, this.word(TABLE.nameDigest) + sign * position);
     this.setWord(TABLE.stateDigest, this.word(TABLE.stateDigest) + sign * state);
+    this.setWord(TABLE.secondNameDigest, this.word(TABLE.secondNameDigest) + sign * secondHash(position));
+    this.setWord(TABLE.secondStateDigest, this.word(TABLE.secondStateDigest) + sign * secondHash(state));
   }
 
   /** Ends a suspicion. Returns CHANGE_FLAG.suspicionEnded, or 0 when there was none. */

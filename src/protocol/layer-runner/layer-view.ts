@@ -3,7 +3,7 @@ import { ringPosition } from '../../util/ring.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { updateTicks } from '../base/math.ts';
-import type { LayerView, MemberDigest, MemberRef, Places } from '../layer.ts';
+import type { LayerView, MemberRef, Places } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { digestOf, digestsSince } from '../table/member-digest.ts';
 import { Summary } from '../table/summary.ts';
@@ -12,14 +12,12 @@ import { positionAt, type RingOrder, ringOrder } from './ring-order.ts';
 /** What the layers of an engine can read of all members. */
 export class LayerViews {
   readonly #context: Context;
-  readonly #digest: Summary<MemberDigest>;
   readonly #order: Summary<RingOrder>;
   readonly #trips = new RoundTrips();
   #hasTrips = false;
 
   constructor(context: Context) {
     this.#context = context;
-    this.#digest = new Summary(context.members, () => digestOf(context.members));
     this.#order = new Summary(context.members, () => ringOrder(context.members));
   }
 
@@ -31,11 +29,11 @@ export class LayerViews {
 
   /** `member` returns the member in a slot, `has` whether it has the layer. */
   viewOf(member: (slot: number) => MemberRef, has: (slot: number) => boolean): LayerView {
-    const { updateMemory, members, timers } = this.#context;
+    const { updateMemory, members } = this.#context;
     const newsMs = (): number => this.#newsMs();
     return {
       places: this.#places(member, has),
-      digest: () => this.#digest.read(timers.nowMs),
+      digest: () => digestOf(members),
       digestsSince: (ms) => digestsSince(members, updateMemory, ms),
       news: () => updateMemory.list(),
       get membersChangedMs(): number {

@@ -87,6 +87,13 @@ export class TableView {
   get stateDigest(): number {
     return this.#word(TABLE.stateDigest);
   }
+  /** The same digests with 64 bits. */
+  get nameSums(): [number, number] {
+    return [this.nameDigest, this.#word(TABLE.secondNameDigest)];
+  }
+  get stateSums(): [number, number] {
+    return [this.stateDigest, this.#word(TABLE.secondStateDigest)];
+  }
   /** Slot of the local member, -1 before start. */
   get selfSlot(): number {
     return this.#word(TABLE.selfSlot) - 1;
