@@ -365,9 +365,10 @@ export class LoadThread {
 
   #handlers(index: number | undefined): PacketHandlers {
     return {
-      packet: (from, bytes, localIp) => {
+      packet: (from, bytes, localIp, content) => {
         const to = index ?? (localIp ? indexOf(localIp) : -1);
-        if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck)) this.#receive(from, bytes, to);
+        if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck))
+          this.#receive(from, bytes, to, content);
       },
       updates: (localIp) => this.#onUpdates(localIp ? indexOf(localIp) : -1),
       turn: () => this.#turn(),
@@ -401,12 +402,12 @@ export class LoadThread {
     }
   }
 
-  #receive(from: Address, bytes: Uint8Array, index: number): void {
+  #receive(from: Address, bytes: Uint8Array, index: number, content: Uint8Array | undefined): void {
     this.#received++;
     const node = this.#byIndex[index];
     if (!node?.isUp || this.#heartbeats.take(index, this.#arrivalMs(), from, bytes)) return;
     this.#broadcasts.countPacket(bytes);
-    this.#scheduler.receive(this.#arrivalMs(), node, from, bytes);
+    this.#scheduler.receive(this.#arrivalMs(), node, from, bytes, content);
   }
 
   #makeWorld({ codec }: EngineKernels): ThreadWorld {
@@ -481,7 +482,7 @@ export class LoadThread {
   /** Returns true when there are more. */
   #fireTimers(now: number): boolean {
     const received = this.#sockets.shared?.stats.packetsReceived ?? this.#received;
-    const isDrained = received - this.#receivedBefore < PASS_PACKETS;
+    const isDrained = received - this.#receivedBefore < PASS_PACKETS && !this.#sockets.shared?.hasUndelivered;
     this.#receivedBefore = received;
     const sharedMs = TIME_ORIGIN_MS + performance.now();
     this.#lagMs = this.#progress.lagMs(sharedMs, isDrained);

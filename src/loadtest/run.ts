@@ -168,8 +168,7 @@ class LoadFleet implements Stage {
     await this.#start();
     if (!scenario.startsAlone) await this.#meet();
     this.#phase = scenario.name;
-    this.#sendAll({ kind: 'reset' });
-    this.#lastPackets = 0;
+    this.#resetCounters();
     this.#cpu = process.cpuUsage();
     const measuredFromMs = performance.now();
     // The nodes pause while their counters are read, and then have to catch up.
@@ -318,9 +317,14 @@ class LoadFleet implements Stage {
   /** On a slow machine the backlog of one phase would otherwise be added to the next. */
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => {
-      this.#sendAll({ kind: 'reset' });
+      this.#resetCounters();
       return samples.every(({ lateness }) => lateness.mean <= LATE_MS_MAX);
     });
+  }
+
+  #resetCounters(): void {
+    this.#sendAll({ kind: 'reset' });
+    this.#lastPackets = 0;
   }
 
   async stop(): Promise<void> {

@@ -38,10 +38,10 @@ export class Scheduler {
   }
 
   /** A packet has arrived. Call handleCollected() after the last one. */
-  receive(nowMs: number, node: LoadNode, from: Address, bytes: Uint8Array): void {
+  receive(nowMs: number, node: LoadNode, from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     if (node.pausedUntilMs <= nowMs) {
       this.#collect(node);
-      node.driver.addPacket(from, bytes);
+      node.driver.addPacket(from, bytes, content);
     } else if (node.held.length < PAUSED_PACKETS_MAX) node.held.push({ from, bytes: bytes.slice() });
   }
 

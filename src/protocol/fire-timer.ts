@@ -34,7 +34,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.probing.suspicions.onStep(nowMs, timer);
       break;
     case TIMER.pushPullTick:
-      parts.pushPull.tick(nowMs);
+      parts.pushPull.tick(nowMs, lateMs);
       break;
     case TIMER.pingStep:
       (parts.probing.sequences.get(timer.subject) as Ping).onStep(nowMs, lateMs);

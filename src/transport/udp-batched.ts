@@ -106,6 +106,11 @@ export class BatchedSocket implements PacketSocket {
     return this.#stats;
   }
 
+  /** True while the rest of a batch waits for its pass. The socket is not read meanwhile. */
+  get hasUndelivered(): boolean {
+    return this.#delivered < this.#received;
+  }
+
   /** From now on the addon runs this heartbeat table. Call this after open(). */
   keepHeartbeats(heartbeats: Heartbeats): void {
     const heartbeatTable = heartbeats.board;
@@ -232,7 +237,7 @@ export class BatchedSocket implements PacketSocket {
       if (!this.#blocked) this.#socket?.watch(0);
     }
     // The rest of a batch already waits for its pass.
-    if ((bits & EVENT.readable) !== 0 && this.#delivered === this.#received) this.#drain(true);
+    if ((bits & EVENT.readable) !== 0 && !this.hasUndelivered) this.#drain(true);
   }
 
   /**
@@ -272,7 +277,7 @@ export class BatchedSocket implements PacketSocket {
   #keepRing(isPolled: boolean): void {
     if (threadRing === this.#ring) threadRing = undefined;
     const next = (): void => {
-      if (this.#delivered < this.#received) this.#drain(false);
+      if (this.hasUndelivered) this.#drain(false);
     };
     // There is one pass between two turns of the timers. Immediates run right after the sockets, so from
     // there the next pass is one immediate later.

@@ -1,6 +1,7 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';
+import { RecentDeaths } from '../../src/protocol/fast/catch-up.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
@@ -46,6 +47,15 @@ it('one living leader is enough for all members to hear of all deaths, without g
   for (const leader of leaders.slice(1))
     for (const name of names.slice(names.indexOf(leader)).slice(0, 3)) sim.crash(name);
   expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
+});
+
+it('a leader repeats the deaths of the last 20 s, and all of a failure that is still going on', () => {
+  const deaths = new RecentDeaths();
+  deaths.note(1000);
+  expect(deaths.sinceMs(60_000)).toBe(40_000);
+  for (let nowMs = 60_000; nowMs <= 100_000; nowMs += 500) deaths.note(nowMs);
+  expect(deaths.sinceMs(100_000)).toBe(58_000);
+  expect(deaths.sinceMs(103_000)).toBe(83_000);
 });
 
 it('members gossip only a few deaths of a mass failure, and all hear of all although packets are lost', SWEEP, () => {

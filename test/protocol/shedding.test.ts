@@ -32,6 +32,18 @@ describe('load shedding', () => {
     expect(stats.ticksShed).toBe(0);
   });
 
+  it('the regular state exchange waits while timers are late, and takes place afterwards', () => {
+    const tuning = { pushPullIntervalMs: 2000 };
+    const sim = acquainted(10, { seed: 4, profile: 'fast', history: 0, rejoinIntervalMs: 0, tuning }, 10_000);
+    const { stats } = sim.node('n3').engine;
+    const before = stats.pushPullsStarted;
+    for (const { name } of sim.up) sim.pause(name, 2100);
+    sim.run(2110);
+    expect(stats.pushPullsStarted).toBe(before);
+    sim.run(2100);
+    expect(stats.pushPullsStarted).toBeGreaterThan(before);
+  });
+
   it.each(['fast', 'lan'] as const)(
     'all members learn of a crash even when all are late all the time (%s profile)',
     (profile) => {

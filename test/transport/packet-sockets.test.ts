@@ -55,6 +55,28 @@ describe.runIf(native !== undefined)('batched sockets', () => {
       expect(heard).not.toContain(-1);
     });
 
+    it('says between two passes that the rest of a batch is undelivered, although it receives nothing', async () => {
+      const datagrams = 60;
+      const ear = new Ear();
+      let heard = 0;
+      let between: { heard: number; hasUndelivered: boolean } | undefined;
+      const packet = (): void => {
+        if (++heard > 1) return;
+        setImmediate(() => {
+          between = { heard, hasUndelivered: socket.hasUndelivered };
+        });
+        for (const endMs = performance.now() + PASS_MS; performance.now() < endMs; );
+      };
+      const handlers = { packet, turn: () => ear.turn(), error: (error: Error) => ear.error(error) };
+      const socket = new BatchedSocket({ ip: ip('127.0.0.1'), port: 0 }, handlers, native);
+      onTestFinished(() => socket.close());
+      const address = await socket.open();
+      for (let i = 0; i < datagrams; i++) socket.send(address, new Uint8Array(TURN_BYTES / 4));
+      socket.flush();
+      await ear.until(() => heard >= datagrams);
+      expect([between, socket.hasUndelivered]).toEqual([{ heard: 4, hasUndelivered: true }, false]);
+    });
+
     it('a refused packet names its receiver, and packets to others are still sent', async () => {
       const a = await listen('127.0.0.1');
       const gone = { ip: Uint8Array.of(127, 0, 0, 7), port: await freePort() };

@@ -1,10 +1,32 @@
 import { STATUS } from '../../wire/constants.ts';
+import { LONG_AGO_MS } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
 /** Deaths are repeated for so long, ms. */
 const RECENT_MS = 20_000;
+/** Deaths with shorter gaps between them belong to one failure, ms. */
+const GAP_MS = 2000;
+
+/**
+ * Which deaths are recent. An overloaded cluster may need longer than RECENT_MS for a mass failure, and to declare a
+ * dead leader. Its slice would get the first deaths only by an exchange, and each member would have to check them.
+ */
+export class RecentDeaths {
+  #firstMs = LONG_AGO_MS;
+  #lastMs = LONG_AGO_MS;
+
+  note(nowMs: number): void {
+    if (nowMs - this.#lastMs > GAP_MS) this.#firstMs = nowMs;
+    this.#lastMs = nowMs;
+  }
+
+  /** The last RECENT_MS, and all of a failure that is still going on. */
+  sinceMs(nowMs: number): number {
+    return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > GAP_MS ? nowMs : this.#firstMs - GAP_MS);
+  }
+}
 
 /**
  * Repeats the recent deaths to members that have missed them, because their leader was dead (protocol
@@ -13,21 +35,23 @@ const RECENT_MS = 20_000;
 export class CatchUp {
   readonly #context: Context;
   readonly #outbox: Outbox;
+  readonly #sinceMs: number;
   /** The next slot to look at. */
   #slot = 0;
 
-  constructor(context: Context, outbox: Outbox) {
+  constructor(context: Context, outbox: Outbox, sinceMs: number) {
     this.#context = context;
     this.#outbox = outbox;
+    this.#sinceMs = sinceMs;
   }
 
   /** Sends the next deaths to these members. Returns true when they were the last ones. */
-  send(nowMs: number, receivers: readonly number[]): boolean {
+  send(receivers: readonly number[]): boolean {
     const { members, stats } = this.#context;
     const batch = new UpdateBatch();
     let slot = members.nextFast(this.#slot);
     for (; slot >= 0; slot = members.nextFast(slot + 1)) {
-      if (!this.#isRecentDeath(nowMs, slot)) continue;
+      if (!this.#isRecentDeath(slot)) continue;
       if (!batch.addMember(members, slot)) break;
     }
     this.#slot = slot;
@@ -35,9 +59,9 @@ export class CatchUp {
     return slot < 0;
   }
 
-  #isRecentDeath(nowMs: number, slot: number): boolean {
+  #isRecentDeath(slot: number): boolean {
     const { members, scope } = this.#context;
-    if (members.status(slot) !== STATUS.dead || nowMs - members.statusSinceMs(slot) > RECENT_MS) return false;
+    if (members.status(slot) !== STATUS.dead || members.statusSinceMs(slot) < this.#sinceMs) return false;
     return members.isFastPeer(slot) && scope.has(slot);
   }
 }

@@ -3,7 +3,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
-import { CatchUp } from './catch-up.ts';
+import { CatchUp, RecentDeaths } from './catch-up.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Pause between two packets of a leader to its slice, ms. Failures in the meantime are sent together. */
@@ -31,6 +31,7 @@ type Audience = 'leaders' | 'slice' | 'replicas';
  * The packets are normal gossip packets; nothing on the wire says who leads.
  */
 export class TwoHop {
+  readonly deaths = new RecentDeaths();
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #leaders: SliceLeaders;
@@ -84,8 +85,8 @@ export class TwoHop {
 
   /** We have replaced a leader that is gone. */
   takeOver(nowMs: number): void {
-    this.#sliceCatchUp = new CatchUp(this.#context, this.#outbox);
-    this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#sliceCatchUp = this.#newCatchUp(nowMs);
+    this.#nextCatchUp = this.#newCatchUp(nowMs);
     this.#plan(nowMs);
   }
 
@@ -105,12 +106,15 @@ export class TwoHop {
   /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */
   #catchUp(nowMs: number): void {
     const next = this.#leaders.nextLeader();
-    if (next !== this.#nextLeader && this.#nextLeader >= 0)
-      this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    if (next !== this.#nextLeader && this.#nextLeader >= 0) this.#nextCatchUp = this.#newCatchUp(nowMs);
     this.#nextLeader = next;
-    if (this.#sliceCatchUp?.send(nowMs, this.#leaders.followers())) this.#sliceCatchUp = undefined;
-    if (this.#nextCatchUp?.send(nowMs, next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
+    if (this.#sliceCatchUp?.send(this.#leaders.followers())) this.#sliceCatchUp = undefined;
+    if (this.#nextCatchUp?.send(next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
     if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
+  }
+
+  #newCatchUp(nowMs: number): CatchUp {
+    return new CatchUp(this.#context, this.#outbox, this.deaths.sinceMs(nowMs));
   }
 
   #slotsOf(audience: Audience): number[] {

@@ -77,7 +77,7 @@ export class Dissemination {
     )
       return;
     const route = this.#route(urgency);
-    if (route === 0 && !this.#context.scope.isRelay) this.#unqueue(slot);
+    if (route === 0 && !this.#context.scope.isRelay) this.#unqueue(entry.nameId);
     else if (members.status(slot) === status && members.incarnation(slot) === entry.incarnation) {
       const start = this.#queue.open();
       this.#stage(start, members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser), slot, 0, route);
@@ -160,14 +160,14 @@ export class Dissemination {
    */
   #leaveToKernel(change: ChangeView, route: number): boolean {
     if (this.#needsBytes(route)) return false;
-    if (route === 0) this.#unqueue(change.slot);
+    if (route === 0) this.#unqueue(this.#context.members.nameId(change.slot));
     else this.#mark(change);
     return true;
   }
 
   /** An update that is not gossiped still replaces an older one. */
-  #unqueue(slot: number): void {
-    if (!this.#queue.isEmpty) this.#queue.drop(this.#context.members.nameId(slot));
+  #unqueue(nameId: number): void {
+    if (!this.#queue.isEmpty) this.#queue.drop(nameId);
   }
 
   #mark(change: ChangeView): void {
@@ -194,7 +194,7 @@ export class Dissemination {
     const { u8 } = kernels.queue;
     this.#forward?.pass(slot, u8, start, end);
     if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
-      this.#unqueue(slot);
+      this.#unqueue(members.nameId(slot));
       return;
     }
     this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, this.#transmitsMade(slot));

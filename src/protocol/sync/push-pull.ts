@@ -33,8 +33,9 @@ const REPAIR_EXCHANGES = 3;
  * one member in a thousand needs more.
  */
 const RETRIES = 10;
-/** While timers are late, such an exchange is postponed at most this often. */
+/** While timers are late, an exchange is postponed at most this often, and a regular one for this long, ms. */
 const SHED_MAX = 10;
+const SHED_PAUSE_MS = 5000;
 /** While we wait for the list of a join burst, an exchange is postponed by one to two times this, ms. */
 const AWAITED_MS = 5000;
 /** The first exchange after the loss of such a list comes after one to two times this, ms. */
@@ -104,9 +105,14 @@ export class PushPull {
     this.#tickToken = timers.schedule(nowMs + Math.ceil(prng.unit() * this.#intervalMs()), TIMER.pushPullTick, 0);
   }
 
-  /** Exchanges state with one random member. */
-  tick(nowMs: number): void {
-    this.#tickToken = this.#context.timers.schedule(nowMs + this.#intervalMs(), TIMER.pushPullTick, 0);
+  /** Exchanges state with one random member. `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number): void {
+    // Under overload it would fetch deaths that are on their way. A row carries no confirmation, so we would have to
+    // check each of them, and so would everybody to whom we pass them on.
+    const isShed = this.#shedding.sheds(lateMs);
+    const pauseMs = isShed ? Math.min(SHED_PAUSE_MS, this.#intervalMs()) : this.#intervalMs();
+    this.#tickToken = this.#context.timers.schedule(nowMs + pauseMs, TIMER.pushPullTick, 0);
+    if (isShed) return;
     // An exchange is planned for the time after the join burst.
     if (this.#earlyToken !== 0 && this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#exchangeWithAnyone(nowMs, () => {});
