@@ -43,12 +43,12 @@ const SUITES = {
   mixed: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
   upgrade: {
     prepare: () => ({
-      SETTLED: buildVersion(SETTLED),
       EARLIER: buildVersion(EARLIER),
       PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
     }),
   },
+  settled: { isLong: true, prepare: () => ({ SETTLED: buildVersion(SETTLED) }) },
   tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   runtimes: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   installs: { prepare: () => ({ TOOLS: installPackages('tools') }) },

@@ -13,7 +13,7 @@ check() {
 }
 
 check sweeps
-check interop "installs ecosystem flags restarts"
+check interop "installs tools runtimes ecosystem flags restarts settled"
 check platforms
 
 # Short forms of the benchmarks that the manual names. They show that each still runs, and publish nothing.
