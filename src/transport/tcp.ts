@@ -7,6 +7,7 @@ import { plainIp } from './address-cache.ts';
 import { duplicateDescriptor } from './native.ts';
 import { bindError } from './packet-socket.ts';
 import { ReadPace } from './read-pace.ts';
+import { release } from './release.ts';
 import { STREAMS_ACCEPTED_MAX, StreamSlots } from './stream-slots.ts';
 import type { StreamConnection } from './transport.ts';
 
@@ -207,6 +208,7 @@ class NetStream implements StreamConnection {
   readonly #socket: Socket;
   readonly #pace: ReadPace;
   #ended = false;
+  #isPersistent = false;
   #onEnd: ((error: Error | undefined) => void) | undefined;
 
   constructor(socket: Socket, remote: Address, idleTimeoutMs: number, pace: ReadPace) {
@@ -244,7 +246,10 @@ class NetStream implements StreamConnection {
   onData(handler: (chunk: Uint8Array) => void): void {
     // Pass plain Uint8Arrays: slice() of a Buffer makes no copy, which would surprise a handler that keeps
     // one.
-    this.#pace.read(this.#socket, (chunk) => handler(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
+    this.#pace.read(this.#socket, (chunk) => {
+      handler(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+      if (this.#isPersistent) release(chunk);
+    });
   }
 
   onEnd(handler: (error: Error | undefined) => void): void {
@@ -271,6 +276,7 @@ class NetStream implements StreamConnection {
   }
 
   persist(): void {
+    this.#isPersistent = true;
     this.#socket.setTimeout(0);
     this.#socket.setKeepAlive(true, KEEPALIVE_MS);
     this.releaseSlot?.();

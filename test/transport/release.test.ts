@@ -1,0 +1,10 @@
+import { expect, it } from 'vitest';
+import { release } from '../../src/transport/release.ts';
+
+it('frees a long chunk that owns its memory, and leaves short ones and views alone', () => {
+  const long = new Uint8Array(65_536);
+  const short = new Uint8Array(100);
+  const shared = new Uint8Array(65_536);
+  for (const chunk of [long, short, shared.subarray(0, 32_768)]) release(chunk);
+  expect([long.length, short.length, shared.length]).toEqual([0, 100, 65_536]);
+});
