@@ -131,7 +131,8 @@ export class Commands {
     const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
-    // The wrapping protects against replay only with keys. Without them the longest messages go plain.
+    // The wrapping protects against replay only when there are keys. Without keys, a message that is too long with the
+    // wrapping is sent unwrapped.
     const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;
@@ -208,7 +209,7 @@ export class Commands {
     done?.();
   }
 
-  /** When the last of the others has gone, nobody is left to hear what waits. */
+  /** Finishes the pending broadcasts when the last other member has gone, because nobody is left to receive them. */
   onMemberChange(): void {
     if (this.#awaited.size === 0 || this.#context.members.hasTargets) return;
     for (const token of [...this.#awaited.keys()]) this.onFinished(token);

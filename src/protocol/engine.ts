@@ -59,7 +59,7 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
-  /** The capability flags in the standing ack, 0 = there is none. */
+  /** The capability flags in the standing ack (the prepared ack with which the offload answers pings), 0 = none. */
   #ackExt = 0;
 
   /**
@@ -206,7 +206,7 @@ export class GossipEngine {
     this.handleTimeout(nowMs);
   }
 
-  /** The watch connection to this member cannot be opened, again and again. */
+  /** Reports that the watch connection to this member has repeatedly failed to open. */
   handleWatchBlocked(nowMs: number, name: string): void {
     this.#advance(nowMs);
     this.#parts.watchTargets.onBlocked(nowMs, name);
@@ -393,7 +393,7 @@ export class GossipEngine {
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {
       if (this.#nextEvent === 0) return undefined;
-      // A new array would not do: the garbage collector keeps all events of an old array, even an unused one.
+      // Clear the array instead of replacing it: an unused old-generation array would keep all its events alive.
       this.#events.length = 0;
       this.#nextEvent = 0;
       return undefined;

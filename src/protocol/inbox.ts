@@ -224,8 +224,8 @@ export class Inbox {
   }
 
   /**
-   * A sender that contradicts what we know of it at the same incarnation is a new process, which no digest shows. It
-   * refutes our belief once it sees it (protocol §19.22).
+   * If a sender contradicts our row about it at the same incarnation, it is a new process, and no digest shows that. So
+   * we send it our row, which it then refutes (protocol §19.22).
    */
   #settleDisputes(start: number, end: number): void {
     const { members } = this.#context;
@@ -239,7 +239,7 @@ export class Inbox {
 
   /**
    * A member accuses us, or another member, at an old incarnation. It has missed the refutation, and gossip does not
-   * repeat updates. Resend it, or that member would soon declare a death for good. `incarnation` is ours.
+   * repeat updates. Resend the refutation, or the accuser would soon declare the member dead. `incarnation` is ours.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;
@@ -251,8 +251,8 @@ export class Inbox {
     if (record.number >= (isUs ? incarnation : members.incarnation(accused))) return;
     const slot = members.find(record.from);
     if (slot < 0 || members.isSelf(slot) || !gate.mayAsk()) return;
-    // Many members pass on the suspicion of another, and those need no answer. But a source address that is
-    // no member's may be that of the accuser behind NAT.
+    // Answer only the accuser, not the many members that forward its suspicion. A source address that belongs to no
+    // member may be the accuser's, behind NAT.
     const from = this.#froms[packet] as Address;
     const isAccuser = sameEndpoint(members.address(slot), from);
     if (isUs && (isAccuser || members.slotAt(from) < 0)) direct.sendAlive(slot);

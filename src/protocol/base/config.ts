@@ -102,13 +102,13 @@ export interface EngineConfig extends TuningValues {
   /** Without it round trips are measured in whole ms, and the time that layers use is not checked. */
   readonly stopwatch: Stopwatch | undefined;
   /**
-   * This process runs many members, as a load test does. So they do not announce its pauses: that would be
-   * updates from all to all at the same moment.
+   * True when this process runs many members, as in a load test. They then do not announce the pauses of the process,
+   * because all of them would send an update to all others at the same moment.
    */
   readonly sharesProcess: boolean;
-  /** Sends and takes the heartbeats of the fast profile. Default: the driver provides one. */
+  /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
   readonly heartbeats: HeartbeatOffload | undefined;
-  /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
+  /** Records member events, so that no object is made for them. The engine emits 'logged' instead. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }
 
@@ -126,13 +126,11 @@ export interface MemberLog {
 export interface Stopwatch {
   /** Microseconds since any fixed start. */
   readonly nowUs: () => number;
-  /**
-   * Microseconds of processor time that the process has used. This time is paused when the machine does.
-   */
+  /** Microseconds of CPU time that the process has used. It does not advance while the machine is paused. */
   readonly workedUs: () => number;
 }
 
-/** The settings without a default, and all that should differ from a preset. */
+/** The required settings, and any that should differ from the preset. */
 export type EngineOptions = Pick<EngineConfig, 'name' | 'address'> & Partial<EngineConfig>;
 
 const COMMON = {
@@ -187,9 +185,9 @@ const INTEGERS = {
 } as const satisfies Partial<Record<keyof EngineConfig, readonly [number, number]>>;
 
 /**
- * Copies the settings to an object with a fixed shape. V8 stores an object that was made by spreading as a
- * table, a separate one per engine, and every read of it is slow. With a thousand engines in a process this
- * took one twentieth of all time.
+ * Copies the settings to an object with a fixed shape. V8 stores an object that was made by spreading in dictionary
+ * mode, separately for each engine, and every read of it is slow. With a thousand engines in a process this took one
+ * twentieth of all time.
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {

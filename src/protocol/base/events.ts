@@ -8,10 +8,7 @@ export function isMemberEvent(event: GossipEvent): event is MemberEvent {
   return NAMES.has(event.type);
 }
 
-/**
- * Bytes of an event that came from the network, so that others decide about their number. The rest of an
- * event is small.
- */
+/** The size of an event's payload, which the remote sender controls. The rest of an event is small. */
 export function payloadBytes(event: GossipEvent): number {
   return 'payload' in event ? event.payload.length : 0;
 }

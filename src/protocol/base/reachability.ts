@@ -7,9 +7,9 @@ import type { GossipEvent, ReachabilityState } from './types.ts';
  * ones.
  */
 const STREAM_ACKS = 5;
-/** Protocol periods in which a reachable member is probed at least once, but for one case in 3,000. */
+/** A reachable member is probed at least once in this many protocol periods, except in one case of 3,000. */
 const UNPROBED_PERIODS = 8;
-/** The least such time, ms. The others may have longer periods than we. */
+/** The lower bound of that window, ms. Other members may have longer protocol periods than ours. */
 const UNPROBED_MS_MIN = 8000;
 
 /**
@@ -22,9 +22,9 @@ export class Reachability {
   readonly #timers: Timers;
   readonly #emit: (event: GossipEvent) => void;
   #state: ReachabilityState = 'reachable';
-  /** Probes since the last ack by packet that TCP answered. */
+  /** Probes that only TCP has answered since the last ack over UDP. */
   #streamAcks = 0;
-  /** When the first of them was answered, or when somebody last probed us since then. */
+  /** When the first of those probes was answered, or when we were last probed, whichever is later. */
   #quietSinceMs = 0;
   #isProbed = false;
   #heardMs: number | undefined;

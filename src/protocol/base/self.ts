@@ -14,7 +14,7 @@ export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
 }
 
-/** What it announces among its layers. */
+/** The ability bits that such a member announces together with its layer bits. */
 export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineConfig): number {
   const ring = ringIntervalMs > 0 ? WATCH_BIT | (urgentNews ? REPAIR_BIT : 0) : 0;
   return ring | (startedMs === 0 ? 0 : START_BIT);
@@ -108,8 +108,8 @@ export class Self {
   }
 
   /**
-   * Sets some bits and increments the sequence, so that others replace the previous word. The sequence skips
-   * 0 when it wraps.
+   * Sets some bits and increments the sequence, so that others replace our previous capability flags. The sequence
+   * skips 0 when it wraps.
    */
   #set(mask: number, bits: number): void {
     const sequence = ((this.ext >>> EXT.sequenceShift) + 1) & 0xffffff;

@@ -19,8 +19,8 @@ export interface Waiting {
  */
 export class Sequences {
   /**
-   * The last one that was made. Usually it is the only one. The numbers are kept as signed ones, because V8
-   * stores those in the object.
+   * The most recently allocated entry, which is usually the only one. Sequence numbers are stored as int32, because V8
+   * does not box those.
    */
   #latest: Waiting | undefined;
   #latestNo = 0;

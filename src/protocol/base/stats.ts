@@ -6,7 +6,7 @@ export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);
 /** Another reason, which is not a REJECT code because the codec does not look at addresses. */
 const NOT_MEMBER = 'notMember';
 
-/** Upper limits of the groups in which round trips are counted. One more group counts all longer ones. */
+/** Upper bounds of the buckets of the round-trip histogram. One more bucket counts all longer round trips. */
 export const ROUND_TRIP_BOUNDS_MS: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500];
 
 /** Bytes of packets, and of the streams that this member opened. */
@@ -62,7 +62,9 @@ export interface EngineStats {
   probesMoot: number;
   /** Probes without an answer that were blamed on this node itself (protocol §24.2). */
   probesDoubted: number;
-  /** Protocol periods in which most of the never heard members did not answer: somebody invents members. */
+  /**
+   * Protocol periods in which most unverified members did not answer, which suggests that members are being spoofed.
+   */
   waryPeriods: number;
   /** Periodic work that was skipped because timers were late. */
   ticksShed: number;
@@ -84,8 +86,8 @@ export interface EngineStats {
   /** Requests without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO). */
   answersRefused: number;
   /**
-   * Updates that were not passed on to other zones, because there were too many. They get them by an exchange
-   * of lists.
+   * Updates that were not passed on to other zones, because there were too many. Those zones get them through a state
+   * exchange.
    */
   zoneNewsHeld: number;
   /** What went to the other zones and came from there, by name of the zone. */
@@ -235,7 +237,7 @@ export function createStats(): EngineStats {
     acksForwarded: 0,
     answersRefused: 0,
     zoneNewsHeld: 0,
-    // A zone may have the name of a method.
+    // No prototype, because a zone may have a name such as "constructor".
     zoneBytes: Object.create(null),
     accusationsRefused: 0,
     acksUnknown: 0,
@@ -303,7 +305,7 @@ export function countRoundTrip({ roundTrips }: EngineStats, ms: number): void {
   roundTrips.sumMs += ms;
 }
 
-/** Counts the state of a map that came over a stream from an address without a member. */
+/** Counts a map state that arrived over a stream from an address that belongs to no member. */
 export function countUnverified(stats: EngineStats): void {
   stats.streamsRejected++;
   stats.rejected[NOT_MEMBER] = (stats.rejected[NOT_MEMBER] ?? 0) + 1;

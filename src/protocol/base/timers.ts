@@ -76,39 +76,36 @@ export interface Timer {
   readonly token: number;
 }
 
-/** A token consists of the timer's place and, above it, the number of earlier timers. */
+/** A token has the timer's place (its row in #rows) in its low bits, and a running number in its high bits. */
 const PLACES_MAX = 2 ** 21;
 const MADE_MAX = 2 ** 32;
 
-/**
- * Before any time of a clock. V8 keeps integers of this size in the object, but infinity in a place of its
- * own.
- */
+/** Earlier than any clock time. V8 stores an integer of this size inline, whereas it would box -Infinity. */
 export const LONG_AGO_MS = -(2 ** 30);
 
-/** The numbers of a timer, at its place in #rows. */
+/** The offsets of a timer's fields within its row in #rows. */
 const DUE = 0;
 /** 0 at a free place. Then DUE is the next free place plus 1, 0 = none. */
 const TOKEN = 1;
-/** CANCELLED, or what the timer means. */
+/** CANCELLED, or the timer's TimerKind. */
 const KIND = 2;
 const SUBJECT = 3;
 const STRIDE = 4;
 const CANCELLED = -1;
-/** Cancelled timers are removed together when there are more of them than others, and more than this. */
+/** Cancelled timers are purged in one pass when they outnumber both the active timers and this minimum. */
 const CANCELLED_MIN = 16;
 
 /**
- * The timers of an engine, earliest first; timers with the same time fire in the order in which they were
- * made. They are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new
- * one is usually the last, and waits in a line.
+ * The timers of an engine, earliest first; timers with the same time fire in the order in which they were made. They
+ * are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new suspicion timer is
+ * usually due last, and is appended to a FIFO queue, the "line".
  *
- * The numbers of a timer are next to each other in one array, and heap and line contain places. The reason: a
- * process with thousands of engines has tens of thousands of timers. Garbage collections would copy them if
- * they were objects, and each array more is one more wait for memory.
+ * The fields of a timer form one row of a flat array, and the heap and the line contain row indexes ("places"). The
+ * reason: a process with thousands of engines has tens of thousands of timers. Garbage collections would copy them if
+ * they were objects, and each additional array would cost another cache miss.
  *
- * A cancelled timer stays until it is the first one. Nearly all timers are cancelled, and taking each out of
- * the middle would cost more than all the rest.
+ * A cancelled timer stays until it reaches the front. Nearly all timers are cancelled, and taking each out of the
+ * middle would cost more than all the rest.
  */
 export class Timers {
   readonly #rows: number[] = [];
@@ -157,7 +154,7 @@ export class Timers {
     return token;
   }
 
-  /** Other members wait for a timer that is due at this time. */
+  /** Records that other members wait for a timer that is due at this time. */
   prioritize(dueMs: number): void {
     if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
   }

@@ -152,7 +152,7 @@ const PRESETS = {
 /** The name of a preset of protocol values (docs/tuning.md). @useDeclaredType */
 export type ProfileName = keyof typeof PRESETS;
 
-/** What nodes run that name no profile. */
+/** The profile of nodes that do not specify one. */
 export const DEFAULT_PROFILE: ProfileName = 'fast';
 export const PROFILE_NAMES = Object.keys(PRESETS) as readonly ProfileName[];
 
@@ -168,7 +168,7 @@ const DETECTION: readonly TuningName[] = [
 ];
 const RING: readonly TuningName[] = ['ringIntervalMs', 'ringTimeoutMs', 'fastSuspicionMs', 'urgentNews'];
 
-/** The profile of a node that names none: the default, unless its tuning takes effect only with `lan`. */
+/** The profile of a node that specifies none: the default, or `lan` if its tuning takes effect only with `lan`. */
 export function profileFor(tuning: unknown): ProfileName {
   const has = (name: TuningName): boolean => (tuning as Partial<TuningValues> | null | undefined)?.[name] !== undefined;
   return DETECTION.some(has) && !RING.some(has) ? 'lan' : DEFAULT_PROFILE;

@@ -54,7 +54,7 @@ export type GossipEvent =
       readonly isBatch?: boolean;
     }
   | { readonly type: 'reachability'; readonly state: ReachabilityState }
-  /** A living member gets no packets from us or we none from it, or it takes none of our connections. */
+  /** Packets between us and a living member are lost in one direction, or it accepts none of our connections. */
   | { readonly type: 'unreached'; readonly name: string; readonly by: 'packet' | 'stream' }
   | { readonly type: 'probe'; readonly member: MemberInfo; readonly rttMs: number }
   /** An event from the layer of this name. `from` is the member that caused it, '' when there is none. */
@@ -182,8 +182,8 @@ export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'lea
 export type MemberEventName = (typeof MEMBER_EVENTS)[number];
 
 /**
- * The same with 'revised', which only maps get: the row of a member with maps has changed without another
- * event. So they learn that it has opened its first map.
+ * The member events plus 'revised', which only maps get: the row of a member with maps has changed without another
+ * event. This is how maps learn that a member has opened its first map.
  */
 export const ROW_EVENTS = [...MEMBER_EVENTS, 'revised'] as const;
 

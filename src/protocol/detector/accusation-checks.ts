@@ -9,7 +9,7 @@ import { allowanceMs, policyOf, SWIM } from './policies.ts';
 import { isLateOnRing } from './timing.ts';
 import { CHECK, type EventOf } from './transitions.ts';
 
-/** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
+/** The maximum number of concurrent checks. Packets to addresses without a host fill the socket's send buffer. */
 export const ACCUSATION_CHECKS_MAX = 64;
 /** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
 export const ACCUSATIONS_MAX = 16_384;
@@ -63,7 +63,8 @@ export class AccusationChecks {
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
     const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
-    // In a mass failure each hop of a declaration checks it. Its accuser has already waited for announced pauses.
+    // In a mass failure, a dead declaration is checked at each hop. Its accuser has already allowed for announced
+    // pauses, so the check does not wait for them again.
     return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
 
@@ -103,7 +104,7 @@ export class AccusationChecks {
   onTimer(nowMs: number, id: number, lateMs: number): void {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
-    // An indirect ack or a refutation proves as much as an ack. The latter may come from a member outside of the
+    // An indirect ack or a refutation proves as much as an ack. A refutation may also come from a member outside the
     // sample.
     const hasIndirectAck = check.poll?.ackedBy !== undefined;
     const refuted = check.accusations.find(
@@ -113,7 +114,7 @@ export class AccusationChecks {
       this.#onAck(nowMs, id, refuted);
       return;
     }
-    // After a late timer the acks may be unread, or their senders as busy as we are.
+    // After a late timer, acks may still be unread, or their senders may be as busy as we are.
     const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
     if (check.round < ROUNDS || isLate || check.poll?.indirectAckMs) {
       this.#nextRound(nowMs, id, check, lateMs);
@@ -136,7 +137,7 @@ export class AccusationChecks {
       for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
         const stands = this.#stands(accusation);
         this.#take(accusation, stands ? 'free place' : 'outdated');
-        // The first ones are the sample, so the order is random.
+        // The first accusations form the sample, so insert at a random position.
         if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
       }
       if (accusations.length === 0) continue;
@@ -146,7 +147,10 @@ export class AccusationChecks {
     }
   }
 
-  /** A relay confirms a death in its zone, or all members of the other zones would check it over the WAN. */
+  /**
+   * A relay runs a majority poll for a death in its zone. Otherwise all members of the other zones would check the
+   * declaration over the WAN.
+   */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;
     return only?.isCredible && !other && scope.isRelay && scope.has(only.slot)

@@ -12,7 +12,7 @@ import type { Heartbeats } from './heartbeats.ts';
 import { policyOf } from './policies.ts';
 import { deafMs } from './timing.ts';
 
-/** All engines of a thread use these, each during one call. */
+/** Scratch objects that all engines of a thread share. They are valid only during one call. */
 const record = new RecordView();
 const message = new Uint8Array(UPDATE_BYTES_MAX);
 
@@ -46,7 +46,8 @@ export class Accusations implements AccusationScreen {
       const slot = this.#accused();
       if (slot < 0) continue;
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {
-        // A leave is no accusation. One from an unknown address may be forged, so the member hears of it.
+        // A leave is no accusation. One from an unknown address may be forged, so we notify the member, which can then
+        // refute it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
       } else if (this.#needsCheck(slot, isFromMember)) {
         const claim = kind === MESSAGE.suspect ? 'suspect' : isFromMember ? 'credible' : 'dead';
@@ -66,7 +67,7 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Our own suspicion is long when the member looked spoofed.
+        // A dead state is checked even while we suspect the member: our suspicion is long if it looked spoofed.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
@@ -81,7 +82,8 @@ export class Accusations implements AccusationScreen {
   }
 
   /**
-   * A member that nobody reaches does not refute, because it would die again at once. It does when a packet arrives.
+   * True when nobody reaches this member. It then does not refute, because it would be declared dead again at once. It
+   * refutes when a packet arrives.
    */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;
@@ -111,7 +113,7 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
-      // Our own declaration follows, and nobody will have to check it.
+      // We have won our own poll, so our confirmed declaration follows, which nobody will have to check.
       if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };

@@ -12,8 +12,9 @@ import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 const PINGS = 3;
 
 /**
- * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). It has crashed
- * if its host refuses indirect probers too, and it answers no ping. In any other case the ring decides.
+ * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). The member has
+ * crashed if its host also refuses the connections of indirect probers, and it answers no ping. In any other case the
+ * decision is left to the ring probe.
  */
 export class CrashProbe extends Ping<ProbeParts> {
   readonly #poll: MajorityPoll | undefined;

@@ -9,7 +9,7 @@ import type { Context } from '../table/context.ts';
 import { PING_BYTES_MAX } from './ping.ts';
 import { followsLoss, heartbeatGraceMs } from './timing.ts';
 
-/** So many heartbeats on time make any lateness forgotten. */
+/** This many punctual heartbeats are enough to erase any earlier lateness from the estimate. */
 const ON_TIME_MAX = 32;
 
 /** A member in the table. The slot may be used again for another one. */
@@ -19,9 +19,9 @@ export interface Neighbour {
 }
 
 /**
- * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us.
- * A heartbeat has the same bytes as the one before, until something about its sender changes. So it is
- * encoded and decoded only once. An offload sends and takes the repeats without the engine.
+ * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us. A
+ * heartbeat has the same bytes as the one before, until something about its sender changes. So it is encoded and
+ * decoded only once. The heartbeat offload sends and receives the repeats without the engine.
  */
 export class Heartbeats {
   readonly #context: Context;
@@ -30,13 +30,13 @@ export class Heartbeats {
   /** The keys with which the offload's datagrams were sealed and opened. */
   #keys: readonly Uint8Array[] | undefined;
   #own: (Neighbour & { readonly ext: number }) | undefined;
-  /** Changes with the digests in it. */
+  /** A hash of the digests in our heartbeat, to detect when they change. */
   #ownDigest = 0;
   /** True after the offload has listened to the present successor. */
   #isTaken = false;
   /** True while the offload waits longer than usual. */
   #isLenient = false;
-  /** What count() has counted. */
+  /** The offload's counters at the last call of count(). */
   #sent = 0;
   #taken = 0;
   /** Lengths of the offload's datagrams. */
@@ -62,7 +62,7 @@ export class Heartbeats {
     return this.#keys !== config.keyring?.keys || (this.#own !== undefined && this.#own.ext !== self.ext);
   }
 
-  /** Has the offload send our present heartbeat to our predecessor. */
+  /** Makes the offload send our current heartbeat to our predecessor. */
   send(nowMs: number, { slot, generation }: Neighbour): void {
     const { checksums, config, members, self } = this.#context;
     let digest = members.stateDigest;
@@ -73,14 +73,14 @@ export class Heartbeats {
     this.#own = { slot, generation, ext: self.ext };
     this.#ownDigest = digest;
     this.count();
-    // A repeated datagram is no second use of its nonce: the plaintext is the same.
+    // Repeating a datagram is not a nonce reuse, because the plaintext is the same.
     const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
-    // All digests change at the same moment, so a new digest keeps the phase.
+    // The digests of all members change at the same moment, so a new digest must not reset the heartbeat's phase.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
   }
 
-  /** We have no predecessor. */
+  /** Stops sending heartbeats. Call this when we have no predecessor. */
   rest(): void {
     this.#own = undefined;
     this.offload?.rest();
@@ -95,7 +95,7 @@ export class Heartbeats {
     this.#heardMs = nowMs;
   }
 
-  /** One of our neighbours has changed, or isOutdated. */
+  /** Discards the cached heartbeats. Call this when one of our neighbours has changed, or when `isOutdated` is true. */
   forget(): void {
     this.#keys = this.#context.config.keyring?.keys;
     this.#own = undefined;
@@ -150,7 +150,7 @@ export class Heartbeats {
     this.offload.setTimeoutMs(this.#nextTimeoutMs());
   }
 
-  /** From now on the offload takes datagrams like this one, which contained the last heartbeat. */
+  /** Makes the offload consume further datagrams like this one, which contained the last heartbeat. */
   listen(nowMs: number, from: Address, heartbeat: Heartbeat): void {
     if (this.offload === undefined) return;
     this.count();
@@ -167,7 +167,7 @@ export class Heartbeats {
   }
 }
 
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const ping = new Uint8Array(PING_BYTES_MAX);
 
 /** Our present heartbeat for a member. */

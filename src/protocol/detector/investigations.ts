@@ -18,9 +18,12 @@ export interface Accusation {
   readonly generation: number;
   readonly incarnation: number;
   stage: StageOf<typeof CHECK>;
-  /** A dead message from a living member. The states and packets of returning members are mostly wrong. */
+  /**
+   * True for a dead message from a living member. Accusations in the states and packets of returning members are mostly
+   * wrong.
+   */
   isCredible: boolean;
-  /** undefined when the accused only has to hear of it. */
+  /** undefined when the accused only has to be notified. */
   onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
 }
 

@@ -11,7 +11,7 @@ import { POLL, type StageOf } from './transitions.ts';
  * member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
  */
 const LEAD = 16;
-/** Each attempt adds the probers that the lead lacks and some spare ones, up to this many in all. */
+/** Each attempt adds as many probers as are missing for the LEAD, plus some spares, up to this total. */
 const POLLED_MAX = 64;
 const SPARE_PROBERS = 6;
 const ATTEMPTS = 3;
@@ -21,7 +21,7 @@ type Probers = readonly number[];
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
   readonly #port: PingPort;
-  /** The most living members lately, without those that have left since. */
+  /** The recent peak number of living members, minus those that have left since. */
   #size = 0;
   #sizeMs = 0;
   #leaves = 0;
@@ -42,8 +42,9 @@ export class MajorityPolls {
   }
 
   /**
-   * Returns undefined when too few members are alive to win. But a member that has refuted before may be one that few
-   * reach, so then all probers are asked at once, if only for an indirect ack.
+   * Returns undefined when too few members are alive to win the poll. The exception is an accused that has refuted
+   * before: it may be reachable by only a few members, so all probers are asked at once, in the hope of an indirect
+   * ack.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
@@ -57,8 +58,8 @@ export class MajorityPolls {
 }
 
 /**
- * Finds out whether a majority of the cluster reaches us, and does not reach the accused: each prober pings it, because
- * a network heals link by link. After a confirmed crash, it is enough that the probers answer us.
+ * Finds out whether a majority of the cluster reaches us but not the accused. Each prober pings the accused itself,
+ * because a partition heals link by link. After a confirmed crash, it is enough that the probers answer us.
  */
 export class MajorityPoll {
   /** A prober that has heard the accused, so that the poll fails. */
@@ -69,14 +70,14 @@ export class MajorityPoll {
   readonly #hasCrashed: boolean;
   readonly #probers: Probers;
   readonly #half: number;
-  /** Failed members have their share of the sample, as members that do not answer. */
+  /** Scales the sample so that failed members count in it, in proportion, as members that do not answer. */
   readonly #weight: number;
   /** In the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
   readonly #isThorough: boolean;
   #attempts = 0;
-  /** When the last answer came, and until when those that are merely late may follow it. */
+  /** When the last answer came, and until when we wait for further late answers. */
   answeredMs = LONG_AGO_MS;
   #awaitedMs = LONG_AGO_MS;
   #ackEndMs: number | undefined;
@@ -117,14 +118,15 @@ export class MajorityPoll {
     return this.#probers.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';
   }
 
-  /** True when no answer has come yet, or they come late. */
+  /** True when no answer has come yet, or the answers come late. */
   get isLate(): boolean {
     return this.#silent.size === this.#asked.length || this.#awaitedMs > this.answeredMs;
   }
 
   /**
-   * Asks those who have not answered. Call it only together with a packet to the accused. Lateness adds no work: it
-   * waits while answers still trickle in, and before the first answer it only repeats a few questions.
+   * Asks the probers that have not answered. Call it only together with a packet to the accused. It adds no load when
+   * answers are late: it sends nothing while they still trickle in, and repeats only a few requests before the first
+   * one.
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;

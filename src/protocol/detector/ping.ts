@@ -10,10 +10,10 @@ import type { Context } from '../table/context.ts';
 
 /** Maximum number of bytes of a ping or indirect ping: two names of 512 bytes and the rest. */
 export const PING_BYTES_MAX = 1536;
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const scratch = new Uint8Array(2 * PING_BYTES_MAX);
 
-/** Gets whether the right ack came over a stream, or the connection was refused. */
+/** Receives the outcome of a stream ping: whether the right ack came, and whether the connection was refused. */
 export type StreamReport = (ok: boolean, isRefused: boolean) => void;
 
 export interface PingPort {
@@ -24,8 +24,8 @@ export interface PingPort {
 }
 
 /**
- * A question to one process: a sequence number, its target, and two timers (protocol §5.5). It may be sent many times
- * and by any route. Subclasses judge the answers, or `onAnswer` does.
+ * A ping to one process: a sequence number, its target, and two timers (protocol §5.5). It may be sent many times and
+ * by any route. The answers are handled by a subclass or by `onAnswer`.
  */
 export class Ping<Port extends PingPort = PingPort> implements Waiting {
   readonly port: Port;
@@ -97,7 +97,10 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     outbox.commit(this.#encode(outbox.bytes, outbox.top), context.members.address(this.slot), flags);
   }
 
-  /** Sends it without gossip. It may carry what we believe of the target, which refutes that together with its ack. */
+  /**
+   * Sends the ping without gossip. With `belief` it carries our view of the target's status, so that the target can
+   * send a refutation together with its ack.
+   */
   sendAlone(belief?: 'suspect' | 'alive', incarnation = this.incarnation): void {
     const { context, outbox } = this.port;
     const { members, self } = context;

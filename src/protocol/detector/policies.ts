@@ -22,8 +22,8 @@ export const SWIM: SuspicionPolicy = {
 };
 
 /**
- * The accuser decides alone, and its declaration reaches everybody within some ms. Others wait twice as long, which
- * matters only when the accuser is gone.
+ * The accuser decides alone, and its declaration reaches everybody within some ms. The suspicions of other members last
+ * twice as long, which matters only when the accuser is gone.
  */
 const RING: SuspicionPolicy = {
   suspicionMs: (config, isOurs, isCorroborated, extraMs) =>
@@ -51,7 +51,7 @@ export function indirectNackMs(context: Context, slot: number): number {
   );
 }
 
-/** How long a process at another address has to answer to our name, ms. */
+/** How long a process at another address has to answer a ping for our name, ms. */
 export const nameAnswerMs = ({ config, self }: Context): number => (self.isFast ? 450 : 2 * config.probeTimeoutMs);
 
 /** The time until an update has reached all members, ms. */

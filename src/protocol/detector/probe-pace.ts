@@ -44,7 +44,7 @@ export class ProbePace {
       members.hasTargets &&
       (nowMs - this.#activeMs >= CALM_PERIODS * periodMs || this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;
-    // Many members may have started together. A first idle time of random length spreads their work again.
+    // Many members may have started together. A random length of the first idle time desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);
     // The phase is kept, or members that were late together would stay in step.
     this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;
@@ -52,14 +52,14 @@ export class ProbePace {
     return this.#isIdle;
   }
 
-  /** An answer is late, or a member needs regular probes. */
+  /** Ends the idle state. Call this when an answer is late, or a member needs regular probes. */
   resume(nowMs: number): void {
     this.#activeMs = nowMs;
     if (!this.#isIdle) return;
     this.#isIdle = false;
     const { config, timers } = this.#context;
     timers.cancel(this.#token);
-    // Continue in the old rhythm, as if we had not been idle.
+    // Keep the phase of the periods, as if we had not been idle.
     const periods = Math.max(1, Math.ceil((nowMs - this.#beganMs) / config.probeIntervalMs));
     this.#schedule(this.#beganMs + periods * config.probeIntervalMs);
   }

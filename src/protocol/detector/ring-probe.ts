@@ -28,10 +28,10 @@ interface Ring {
 /** The probe of a successor whose heartbeat is missing. It goes through the stages of RING_PROBE. */
 export class RingProbe extends Ping<ProbeParts> {
   stage: StageOf<typeof RING_PROBE> = 'direct';
-  /** The ring watches the next successor meanwhile. */
+  /** True when the ring watches the next successor while this probe runs. */
   isSkipped = false;
   readonly #ring: Ring;
-  /** Indirect probers that send their nacks in time, and their nacks. */
+  /** How many of the indirect probers that we asked send timely nacks, and how many nacks have arrived. */
   #probersAsked = 0;
   #nacks = 0;
   /** An ack also counts after the probe has ended. */
@@ -51,7 +51,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.send();
   }
 
-  /** Others wait for these timers. */
+  /** Other members wait for the timers of a ring probe, so they get priority. */
   override stepAt(ms: number): void {
     this.port.context.timers.prioritize(ms);
     super.stepAt(ms);
@@ -97,7 +97,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** The time of a stage is over. */
   override onEnd(nowMs: number): void {
-    // It is still direct only if it was outdated at its step.
+    // The stage is still direct only if onStep() found the probe outdated.
     this.#take(this.isCurrent() && !this.#isDirect ? this.#evidence(nowMs) : 'outdated');
     switch (this.stage) {
       case 'repeated':
@@ -132,7 +132,7 @@ export class RingProbe extends Ping<ProbeParts> {
     }
   }
 
-  /** What a stage without an ack has shown. The first that applies counts. */
+  /** The event that ends a stage without an ack. The first condition that applies wins. */
   #evidence(nowMs: number): Event {
     if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
     // Among two members there is nobody to ask.
@@ -168,7 +168,7 @@ export class RingProbe extends Ping<ProbeParts> {
     const { config, kernels, members, scope } = this.port.context;
     const known = this.#ring.lastProber;
     if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaProber(known, false);
-    // Where probers have not answered, many of them may have failed too.
+    // Ask twice as many after an unanswered attempt or a skip, because many probers may have failed too.
     const count = (this.#probersAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
     const picked = scope.sample(nowMs, count, PICK.alive | PICK.heardFirst, 0, this.slot);
     for (const prober of pickedSlots(kernels.table, picked)) {
@@ -204,8 +204,8 @@ export class RingProbe extends Ping<ProbeParts> {
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
-    // Without UDP from the start, all members would look spoofed. And round-robin probing alone, which a bad health
-    // score slows down, would need half a minute to show that UDP is blocked.
+    // Ask over a stream in two cases. If UDP is blocked from the start, all members would otherwise look spoofed. And
+    // round-robin probing alone, which a bad health score slows down, would need half a minute to detect blocked UDP.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;

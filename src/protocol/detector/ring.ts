@@ -43,7 +43,7 @@ export class Ring {
   #isAsleep = false;
   /** When we last knew that the successor was alive. */
   #heardMs = 0;
-  /** The last heartbeat that came. It is kept when the successor changes. */
+  /** The sender and the time of the last heartbeat. They are kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
   /** Acks in a row that only indirect probers have brought from the successor. */
@@ -88,7 +88,7 @@ export class Ring {
     this.start(nowMs);
   }
 
-  /** Has the heartbeat offload send the right ones. */
+  /** Gives the heartbeat offload our current heartbeat and predecessor. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
@@ -118,7 +118,7 @@ export class Ring {
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
-      // While the offload takes the heartbeats, it reports missed ones.
+      // While the offload receives the heartbeats, it reports missed ones, so no timer is needed.
       if (!isTaken) this.watchAt(dueMs);
     } else if (lateMs > graceMs && !wasPostponed) this.watchAt(nowMs + graceMs, true);
     else {
@@ -221,7 +221,7 @@ export class Ring {
       this.#scheduleNext(nowMs);
   }
 
-  /** Other heartbeats will come, or ours have another receiver or other bytes. */
+  /** Call this when the heartbeats that we expect change, or when ours get another receiver or other content. */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
     // The offload would have reported a silent successor.
@@ -237,7 +237,7 @@ export class Ring {
     this.forgetHeartbeats();
   }
 
-  /** Searches all members. Only the two neighbours of a member need that when it is gone. */
+  /** Scans all members for our neighbours. When a member is gone, only its two neighbours need this scan. */
   findNeighbours(): void {
     this.forgetNeighbours();
     this.#isStale = false;

@@ -183,7 +183,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
-    // All others were asked, and may be gone too. So only packets since then count, unless other zones may send them.
+    // All other members were asked, and may have failed too. So only packets since the start of the probe count, and
+    // not even those if they may come from other zones.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
   }
 

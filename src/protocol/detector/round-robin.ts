@@ -13,9 +13,9 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
-/** An idle member probes a random member in one of this many periods in which it works. */
+/** An idle member probes a random member once in this many of the periods that it does not skip. */
 const IDLE_PROBE_PERIODS = 4;
-/** In one of this many other periods we probe our predecessor on the ring, too. */
+/** A member that is not idle also probes its predecessor on the ring, once in this many periods. */
 export const PROOF_PERIODS = 8;
 
 /**
@@ -65,8 +65,8 @@ export class RoundRobin {
       // One step for each running probe, and one for the end of the list. Otherwise a cluster of two would not use
       // every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Only the predecessor hears a member's heartbeats, and may be ill. And an attacker on the path can repeat those
-      // of a dead member, but not the answer to a new sequence number.
+      // Only the predecessor receives a member's heartbeats, and it may be faulty itself. Also, an on-path attacker can
+      // replay the heartbeats of a dead member, but cannot answer a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }
@@ -95,8 +95,8 @@ export class RoundRobin {
   }
 
   /**
-   * An idle period. The round goes on as if no period was skipped. Members that the ring does not watch are probed as
-   * always, and end the idle state. So are members whose ack a layer needs.
+   * Runs an idle period. The probe order advances as if no period had been skipped. Members that the ring does not
+   * watch, or whose ack a layer needs, are probed as usual and end the idle state.
    */
   #idle(nowMs: number): void {
     const { context, membership, pace } = this.#parts;
@@ -111,7 +111,7 @@ export class RoundRobin {
         pace.resume(nowMs);
         return;
       }
-      // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard it.
+      // Two other members watch this one, and nobody has accused it. So it exists, although we may never have heard it.
       if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
     }
     this.#probeOnce(this.ring.predecessor);

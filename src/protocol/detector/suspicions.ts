@@ -28,7 +28,7 @@ export class Suspicions implements SuspicionTimers {
   readonly #direct: DirectUpdates;
   readonly #checks: AccusationChecks;
   readonly #polls: MajorityPolls;
-  /** On its way from accuse() through the member table to start(). */
+  /** Carries the poll from accuse() to start(), which is called through the member table. */
   #nextPoll: MajorityPoll | undefined;
   readonly #returns = new RecentCount();
   #dampedUntilMs = LONG_AGO_MS;
@@ -131,7 +131,7 @@ export class Suspicions implements SuspicionTimers {
     if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, running);
     else {
       this.#check(nowMs, running);
-      // A suspicion that nobody confirms lasts long enough for the suspect to return unnoticed.
+      // Check again later: an unconfirmed suspicion lasts long enough for the suspect to return unnoticed.
       this.#stepIn(nowMs, suspicion.minMs, running);
     }
   }
@@ -174,7 +174,8 @@ export class Suspicions implements SuspicionTimers {
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // A lost poll suggests that many leaders have failed too. The probers are known to be alive.
+    // After a lost poll, many slice leaders have probably failed too. So notify the probers that have answered, which
+    // are known to be alive.
     if (evidence === 0) poll?.announce();
   }
 
@@ -187,11 +188,11 @@ export class Suspicions implements SuspicionTimers {
     return Math.max(waitMs, running.poll?.indirectAckMs ?? 0);
   }
 
-  /** After a pause of this process, timers are due before the socket is read. That is granted once. */
+  /** After a pause of this process, timers fire before the socket is read. A suspicion is deferred once for that. */
   #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     const { config } = this.#context;
     if (suspicion.isPostponed) return false;
-    // A short delay matters only to a poll that lacks votes, and will not wait for them anyway.
+    // A short delay matters only if the poll lacks votes and #awaitsVotes() will not wait for them.
     const lacksVotes = poll?.isWon === false && !poll.isUndecided;
     return lateMs > config.probeTimeoutMs || (lacksVotes && isLateOnRing(config, lateMs));
   }

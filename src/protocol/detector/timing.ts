@@ -25,23 +25,26 @@ export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >
 /** A member that nobody has reached for this long has missed several heartbeats, and its probes got no answer. */
 export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
 
-/** Between two probes of a successor that does not know us yet. */
+/** The interval between two probes of a successor that does not know us yet. */
 export const AWAITS_LIST_MS = 2000;
 
 /** The direct and the indirect stage of a ring probe together. An indirect ping takes two round trips. */
 export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
 
-/** Indirect probers that we ask late still need their time, and we will read their answers late too. */
+/**
+ * The extra time for a probe whose timer was late. The indirect probers still need their full time, and we will read
+ * their answers late too.
+ */
 export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
 
-/** For an answer over a stream, which takes two round trips. */
+/** The timeout of a ping over a stream, which takes two round trips. */
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
 /** How long we go on asking a member that others do not hear either. Its suspicion is shorter by the same time. */
 export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
-/** Between the three pings of the stage `confirming`. */
+/** The interval between the three pings of the stage `confirming`. */
 export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
 /** The suspicion that follows the stage `confirming`. */
@@ -62,8 +65,8 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
 
 /**
  * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail. A vote waits for a CPU four
- * times, each about as long as our timer did.
+ * unconfirmed declaration, which adds to the overload and makes further polls fail. On its way, a vote waits for a CPU
+ * four times, each time about as long as our timer was late.
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
@@ -76,12 +79,13 @@ export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 /** Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to that. */
 export const DAMPED_MS = 10_000;
 
-/** What damping adds to a suspicion, and what it makes of a check. */
+/** While flap damping is on, a suspicion is longer by this time, and a check lasts this long. */
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * The check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of an update
- * would cost a whole check. So that of a credible accusation is short while other members fail to answer us.
+ * The duration of the check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of
+ * an update would cost a whole check. So the check of a credible accusation is short while other members fail to answer
+ * us.
  */
 export function ringCheckMs(
   config: Config,
@@ -93,7 +97,7 @@ export function ringCheckMs(
   return isCredible && sinceSilenceMs < 1000 ? config.ringTimeoutMs : config.fastSuspicionMs;
 }
 
-/** Between the pings to a member whose host refuses connections. */
+/** The interval between the pings to a member whose host refuses connections. */
 export const crashStepMs = (config: Config, distanceMs: number, pings: number): number =>
   Math.ceil((config.ringTimeoutMs / 2 + distanceMs) / pings);
 
@@ -109,5 +113,5 @@ export function pauseLevel(pauseMs: number): number {
   return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;
 }
 
-/** How long a pause is announced. One within an hour of another is likely to be followed by more. */
+/** How long a pause is announced. A pause within an hour of the previous one is likely to be followed by more. */
 export const pauseKeptMs = (sinceLastMs: number): number => (sinceLastMs < 3_600_000 ? 3_600_000 : 300_000);

@@ -44,10 +44,10 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   ['direct', 'timeout', 'indirect'],
   // The system has reported an ICMP error, so no ack can come.
   ['direct', 'unreachable', 'indirect'],
-  // Our timer is late, so the ack probably is too. Asking others would make 17 packets of 2, and the ring watches
-  // anyway.
+  // Our timer is late, so the ack probably is too. Indirect probes would cost 17 packets instead of 2, and the ring
+  // watches the member anyway.
   ['direct', 'overload', 'inconclusive'],
-  // The ack may be unread. This is granted once, or an overloaded member would never decide.
+  // The ack may be unread. The probe is deferred only once, or an overloaded member would never decide.
   ['indirect', 'late timer', 'deferred'],
   ['deferred', 'silence', 'suspect'],
   ['indirect', 'silence', 'suspect'],
@@ -100,9 +100,9 @@ export const CRASH_PROBE = new StateMachine('crash probe', [
 export const SUSPICION = new StateMachine('suspicion', [
   // An accuser that was cut off is wrong about everybody, so we ask the suspect ourselves.
   ['unverified', 'silence', 'verified'],
-  // It waits for that check.
+  // The suspicion waits for our own check of the suspect.
   ['unverified', 'timeout', 'unverified'],
-  // A member of memberlist is treated as memberlist treats it.
+  // A suspect that runs memberlist is declared dead without a check, as memberlist does.
   ['unverified', 'plain timeout', 'dead'],
   // A prober has heard the suspect. Only the suspect can end a suspicion, so the prober passes it on.
   ['verified', 'indirect ack', 'verified'],

@@ -10,8 +10,9 @@ const RECENT_MS = 20_000;
 const GAP_MS = 2000;
 
 /**
- * Which deaths are recent. An overloaded cluster may need longer than RECENT_MS for a mass failure, and to declare a
- * dead leader. Its slice would get the first deaths only by an exchange, and each member would have to check them.
+ * Decides which deaths are recent. An overloaded cluster may need longer than RECENT_MS to detect a mass failure and to
+ * declare a leader dead. That leader's slice would then learn of the first deaths only by a state exchange, and each
+ * member would have to check them.
  */
 export class RecentDeaths {
   #firstMs = LONG_AGO_MS;

@@ -84,7 +84,7 @@ export class FastPath implements UrgentPath {
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
     const { joinBurst, scope, self } = this.#context;
-    // A relay has to inform the other zones, whoever informs ours.
+    // A relay must forward the join to the other zones, even if others announce it in our zone.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;
     if (joinBurst.phase(nowMs) === BURST.none) return false;
     this.leaders.update();

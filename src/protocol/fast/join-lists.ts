@@ -5,9 +5,8 @@ import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
- * A round begins when nobody has joined for this long, ms, or for three times the longest pause between
- * two joins.
- * On a busy machine they come in batches.
+ * A round begins when nobody has joined for this long, ms, or for three times the longest pause between two joins. On a
+ * busy machine, joins come in batches.
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
@@ -46,13 +45,13 @@ export class JoinLists {
   readonly #context: Context;
   readonly #leaders: SliceLeaders;
   readonly #senderOf: (slots: Uint32Array) => ListSender;
-  /** Members that have joined through us lately, and the slots of those of whom nobody has heard. */
+  /** The number of recent joins through us, and the slots of the joiners that we have not announced yet. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
   /** When the last of them joined. */
   #joinedMs = Number.NEGATIVE_INFINITY;
   #quietMs = QUIET_MS;
-  /** Slots of members of whom our slice has not heard. */
+  /** Slots of the members that we have not announced to our slice yet. */
   readonly #forSlice = new Set<number>();
   /** When our slice was last notified. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
@@ -101,8 +100,8 @@ export class JoinLists {
   }
 
   /**
-   * Another member has sent us this list. If we lead a slice, we pass on what it has not heard from us.
-   * So lists do not go round in circles when two members think that they lead.
+   * Another member has sent us this list. If we lead a slice, we forward only the members that we have not announced to
+   * it yet. So lists do not loop when two members both consider themselves the leader.
    */
   passOn(nowMs: number, batch: readonly number[]): void {
     if (this.#isEnabled) this.#leaders.update();

@@ -2,10 +2,10 @@ import { LONG_AGO_MS } from '../base/timers.ts';
 
 /** Digests that keep changing are repaired when they have not been equal for this long, ms. */
 export const UNSETTLED_MS = 1000;
-/** The pause between two exchanges doubles while they do not help, as behind a filter, ms. */
+/** The pause between two state exchanges, ms. It doubles while they do not help, for example because of a filter. */
 const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
 
-/** Follows one digest of ours and of our successor, and tells a missed change from one that is on its way. */
+/** Compares one of our digests with our successor's, and distinguishes a missed change from one that is in flight. */
 export class Mismatch {
   theirs: number | undefined;
   /** Repairs since the two were last equal. */

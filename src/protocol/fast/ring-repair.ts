@@ -16,7 +16,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Time for an update to reach both neighbours, ms. Until then different digests mean nothing. */
 export const SETTLE_MS = 50;
-/** Changes of this time are sent in packets, ms. */
+/** Changes that are at most this old are repaired with packets, ms. */
 const RECENT_MS = 2000;
 /** Attempts with packets before a state exchange. */
 const PACKET_ATTEMPTS = 2;
@@ -44,13 +44,13 @@ export class RingRepair {
   readonly #parts: RepairParts;
   readonly #context: Context;
   readonly #shedding: Shedding;
-  /** The successor that has last sent digests, and those. */
+  /** The successor that last sent digests, and its digests. */
   #peer = -1;
   #theirs: Digests | undefined;
-  /** A successor that has sent none yet. */
+  /** A new successor that has not sent digests yet. */
   #awaited: { readonly slot: number; untilMs: number } | undefined;
   readonly #list = new Mismatch();
-  /** Our refutations until the last exchange. */
+  /** The number of our refutations at the last state exchange. */
   #refutations = 0;
   /** By the id of the checksum. */
   #shared: Map<number, Mismatch> | undefined;
@@ -97,7 +97,8 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // Their heartbeat shows a change only after SETTLE_MS. But after an update our leader holds the next for longer.
+      // The successor's heartbeat shows a change only after SETTLE_MS. Wait twice as long, because our leader delays an
+      // update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
@@ -106,7 +107,7 @@ export class RingRepair {
     }
   }
 
-  /** Takes over the digest of a heartbeat that the offload has taken. Returns false when there is no new one. */
+  /** Reads the digest of a heartbeat that the offload has received. Returns false when there is no new digest. */
   readOffload(nowMs: number): boolean {
     const { heartbeats, successor } = this.#parts.ring;
     const members = heartbeats.offload?.takeDigest();
@@ -146,8 +147,8 @@ export class RingRepair {
   }
 
   /**
-   * A new successor that sends us no heartbeat has missed the change that made us neighbours. If it has missed that of
-   * its own successor too, nobody compares digests with it.
+   * A new successor that sends us no heartbeat has missed the change that made us neighbours. If it has also missed the
+   * change of its own successor, nobody compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -185,8 +186,8 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Members that are not on the ring arrive by gossip, and spoofed ones should not arrive at all. But after a cut,
-    // which ends with our refutation, real ones look spoofed.
+    // Members that are not on the ring arrive by gossip, and spoofed ones should not arrive at all. But real members
+    // look spoofed after a partition, so an exchange is allowed after we have refuted.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&

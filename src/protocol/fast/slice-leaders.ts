@@ -46,8 +46,8 @@ export class SliceLeaders {
   }
 
   /**
-   * True when more than a few members run another profile. They get only what is gossiped. It turns repairs off, so it
-   * holds only while gossip is on.
+   * True when more than a few members run another profile. They get only what is gossiped. A mixed cluster disables
+   * repair by state exchange, so this is true only while updates are gossiped.
    */
   get isMixed(): boolean {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
@@ -96,8 +96,8 @@ export class SliceLeaders {
   }
 
   /**
-   * Living members that learn of a join burst from us: the leaders if the batch is our own, and all members
-   * of our slice if we lead it, whatever their profile.
+   * Living members that learn of a join burst from us: the leaders if the members joined through us, and all members of
+   * our slice if we lead it, whatever their profile.
    */
   audience(isOwn: boolean): number[] {
     const { members, scope } = this.#context;

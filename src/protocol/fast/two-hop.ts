@@ -96,7 +96,7 @@ export class TwoHop {
     if (!this.#isPaused) this.#tickAt(nowMs);
   }
 
-  /** A leader that runs late only sends fuller packets. */
+  /** A leader's timer gets no priority: if it fires late, the packets are only fuller. */
   #tickAt(ms: number): void {
     const { timers } = this.#context;
     timers.schedule(ms, TIMER.urgentNews, 0);

@@ -175,14 +175,20 @@ export class Dissemination {
     this.#ticks.onQueued();
   }
 
-  /** How many transmits of an update count as made. One about a spoofed member is sorted after all others. */
+  /**
+   * How many transmits of an update count as already made. An update about a spoofed member starts with a high count,
+   * so that it is sent after all others.
+   */
   #transmitsMade(slot: number): number {
     const { config, scope, unverified } = this.#context;
     if (!unverified.isLikelySpoofed(slot)) return 0;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_SPOOFED_TRANSMITS);
   }
 
-  /** Several relays bring each update of another zone. Their gossip about all of them would build up a backlog. */
+  /**
+   * Each update from another zone arrives at several relays. If they gossiped all of these updates, a backlog would
+   * build up.
+   */
   #isGossiped(slot: number, route: number): boolean {
     const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);
     return (route & ROUTE.gossip) !== 0 && !(isRelayed && this.#urgent.isRepaired);

@@ -70,7 +70,7 @@ export class GossipTicks {
     const { config, timers } = this.#context;
     this.#isAlone = false;
     if (this.#isScheduled || Number.isNaN(this.#tickMs)) return;
-    // Continue in the old rhythm, as if the ticks had never stopped.
+    // Keep the phase of the ticks, as if they had never stopped.
     const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);
     this.#schedule(this.#tickMs + Math.max(0, missed) * config.gossipIntervalMs);
   }

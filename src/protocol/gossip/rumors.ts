@@ -115,7 +115,7 @@ export class Rumors {
   }
 
   /**
-   * Remembers the messages of one broadcast or batch that arrived on another way. Returns for each whether it is new.
+   * Remembers the messages of one broadcast or batch that arrived by another route. Returns for each whether it is new.
    * An id has one character for each byte.
    */
   accept(ids: readonly string[], origin: string): boolean[] {

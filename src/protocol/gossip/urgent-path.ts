@@ -6,7 +6,7 @@ export const URGENCY = {
   passedOn: 1,
   /** Nobody else has this update yet. */
   own: 2,
-  /** The same two for members that are new to us. */
+  /** Like passedOn and own, for members that are new to us. */
   joinPassedOn: 3,
   joinOwn: 4,
   /** Like passedOn, for a member that has failed or left. */
@@ -20,7 +20,7 @@ export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 export interface UrgentPath {
   /** True when gossip only speeds up what would be repaired anyway. */
   readonly isRepaired: boolean;
-  /** True when updates about this member may take it. */
+  /** True when updates about this member may take the urgent path. */
   covers(slot: number): boolean;
   /** The ROUTE bits of a new update with this URGENCY. */
   route(nowMs: number, urgency: number): number;

@@ -92,9 +92,7 @@ export class Layers {
   readonly #rounds: LayerGossip;
   readonly #byId: (Running | undefined)[] = [];
   readonly #running: Running[] = [];
-  /**
-   * Those that write to acks, and those that read them. Each packet of a calm cluster is a ping or an ack.
-   */
+  /** The layers that write to acks, and those that read them. In an idle cluster, every packet is a ping or an ack. */
   readonly #ackWriters: readonly Running[];
   readonly #ackReaders: readonly Running[];
   /** True when a program's layer reads acks, even without a payload. */
@@ -262,7 +260,10 @@ export class Layers {
     return end === 0 ? NO_BYTES : out.subarray(0, end);
   }
 
-  /** The same, if it stays valid until `isAckStale`: the layers that write it are hearsay's own, and have no timer. */
+  /**
+   * Like ackPayload(), but only if the payload stays valid until `isAckStale` is set. That is so when all layers that
+   * write it are hearsay's own and have no timer.
+   */
   standingAckPayload(nowMs: number): Uint8Array | undefined {
     const isStanding = this.#ackWriters.every(({ kind, token }) => kind.id < PROGRAM_ID_MIN && token === 0);
     const payload = isStanding ? this.ackPayload(nowMs) : undefined;
@@ -305,7 +306,7 @@ export class Layers {
     return false;
   }
 
-  /** The member in this slot has another checksum than we; -1: our ring neighbour has none with this id. */
+  /** The member in this slot has a different checksum from ours. Slot -1: our ring neighbour has none with this id. */
   checksumDiffers(nowMs: number, id: number, slot: number): void {
     const member = slot < 0 ? undefined : this.#refs.at(slot);
     for (const running of this.#running) this.#call(nowMs, running, (layer) => layer.checksumDiffers?.(id, member));

@@ -5,7 +5,7 @@ import type { TableView } from '../table/table-view.ts';
 
 /** More than any table has slots. */
 const SLOTS = 2 ** 20;
-/** So many bits of a position say in which zone the member is. */
+/** This many high bits of a position identify the member's zone. */
 const ZONE_BITS = 9;
 
 /** Slots of all living members, sorted by their positions, and these positions. */
@@ -33,7 +33,7 @@ export function ringOrder(members: TableView): RingOrder {
 }
 
 /**
- * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval to
+ * The position of a member for layers. Members of one zone are neighbours, so a message that is forwarded by ring
  * interval crosses the link to each zone once.
  */
 export function positionAt(members: TableView, slot: number): number {
