@@ -95,8 +95,8 @@ export interface LayerLimits {
   /** Longest part of an ack, at most ACK_BYTES_MAX together with all other layers. Default 0. */
   readonly ackBytes?: number | undefined;
   /**
-   * Also accepts messages from addresses without a known member. This is useful because only few members know
-   * one that has just joined. All these addresses together count as one member. Default false.
+   * Also accepts messages from addresses without a known member. This is useful because a member that has just joined
+   * is known to only a few others. All these addresses together count as one member. Default false.
    */
   readonly takesStrangers?: boolean | undefined;
 }
@@ -198,8 +198,8 @@ export interface LayerView {
   /** The digest of the living members that we know. A second call within a second costs nothing. */
   digest(): MemberDigest;
   /**
-   * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If
-   * another member has one of these digests, it only has not received the latest update yet.
+   * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If another member
+   * has one of these digests, it is merely missing the latest updates.
    */
   digestsSince(ms: number): readonly MemberDigest[] | undefined;
   /** The last changes of members and the last broadcasts that we have received, the latest first. */
@@ -225,13 +225,13 @@ export interface ZoneView {
   relays(zone: string): MemberRef[];
   /** The name of a member's zone; '' if it has none. */
   zoneOf(member: MemberRef): string;
-  /** Zones that no member of ours reaches. The layer `zones` fills it. */
+  /** The zones that no member of our zone reaches. The layer `zones` fills this set. */
   readonly lost: Set<string>;
   /** Bytes that this member has sent to another zone, and received from there. */
   bytes(zone: string): { readonly sent: number; readonly received: number };
   /**
-   * Two u32 that depend on the names and incarnations of all living members, and on whether they are stalled.
-   * Two members with the same list have the same.
+   * Two u32 that depend on the names and incarnations of all living members, and on whether they are stalled. Two
+   * members with the same list have the same digest.
    */
   digest(): readonly [number, number];
   /** Exchanges the lists of members with a member. */
@@ -256,9 +256,9 @@ export interface LayerPort {
    */
   send(to: MemberRef, body: Uint8Array, options?: SendOptions): void;
   /**
-   * Sends a message to random members with this layer, a few in each gossip interval. It is sent so often
-   * that it reaches all of them if each receiver passes it on (by calling gossip() itself). Then calls
-   * `done`. `isPlain`: send it as a user message of memberlist, which the programs on all members get.
+   * Sends a message to random members with this layer, a few in each gossip interval. It is sent often enough that it
+   * reaches all of them if each receiver passes it on (by calling gossip() itself). Then calls `done`. `isPlain`: send
+   * it as a user message of memberlist, which the programs on all members get.
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
@@ -281,7 +281,7 @@ export interface LayerPort {
   /** What we know of all members. */
   readonly view: LayerView;
   /**
-   * Passes a broadcast to the program. Returns false when it had already arrived, on this way or by gossip.
+   * Passes a broadcast to the program. Returns false when it had already arrived, through this method or by gossip.
    * `id` has eight characters, one for each byte.
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
@@ -303,7 +303,7 @@ export interface LayerPort {
    * the sender has proven its address: then the layer may keep `unknownSender` and send it anything.
    */
   vouch(unknownSender: MemberRef): void;
-  /** The layer has nothing more to do with this sender. */
+  /** Call this when the layer is done with a sender for which it called vouch(). */
   dismiss(unknownSender: MemberRef): void;
   /** Calls command() of another layer of this member. `answer` gets an Error when there is none. */
   callLayer(layer: string, command: string, args: unknown, answer: (value: unknown) => void): void;

@@ -211,7 +211,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
-    // The member that we joined through tells only its own zone, and not a slice that we lead from the start.
+    // Announce ourselves. The member that we joined through informs only its own zone, and does not inform a slice that
+    // we lead from the start.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
@@ -252,8 +253,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
-      // A cut leaves the worst health score, at which the ring waits seconds for a heartbeat. The cut is over, so on
-      // the ring only this refutation counts.
+      // A partition leaves us with the worst health score, at which the ring waits seconds for a heartbeat. The
+      // partition is over, so the fast profile resets the score to 1, for this refutation alone.
       context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);

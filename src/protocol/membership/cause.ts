@@ -4,7 +4,7 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 export const SOURCE = {
   /** Packets. Others got them too, so we pass on what is new to us, unless leaders do it. */
   packets: 0,
-  /** Packets from our own zone. What they say of other zones, another relay has already announced here. */
+  /** Packets from our own zone. Another relay has already announced here what they say about other zones. */
   zonePackets: 1,
   /** An exchange in which a few rows differed. We pass them on like those of packets. */
   exchange: 2,
@@ -14,8 +14,8 @@ export const SOURCE = {
    */
   join: 3,
   /**
-   * Many rows at once from a member that got them from others. The others hear of them from that member's
-   * sources.
+   * Many rows at once, from a member that got them from others. The other members learn of these rows from the same
+   * sources, so we do not announce them.
    */
   bulk: 4,
   /** The cluster that we join alone. Its members are new only to us, so they begin no join burst. */

@@ -8,7 +8,7 @@ import type { SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, type MemberEvents } from './member-events.ts';
 import type { TableWatcher } from './membership.ts';
 
-/** All engines of a thread use it, each during one call. */
+/** A scratch object that all engines of a thread share. It is valid only during one call. */
 const entry = new JournalEntry();
 
 interface FastMergedParts {
@@ -45,7 +45,9 @@ export class FastMergedChanges {
     return true;
   }
 
-  /** Nothing watches this member, so its row is not read: among thousands of engines it is in no cache. */
+  /**
+   * Nothing watches this member, so its row is not read. With thousands of engines, that read would be a cache miss.
+   */
   #onGone(nowMs: number): void {
     const { context, events, updates } = this.#parts;
     const { joinBurst, members, suspicionLog } = context;

@@ -61,7 +61,7 @@ export class MemberEvents {
       this.#count('leave', slot);
       return;
     }
-    // Not by #count(): V8 finds a field fastest where it always has the same name.
+    // #count() is inlined here, because V8 is fastest when a property access always uses the same name.
     stats.memberEvents.dead++;
     if ((evidence & EVIDENCE.crashed) !== 0) stats.membersCrashed++;
     noteMemberChange(slot, 'dead');

@@ -21,7 +21,10 @@ import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
-/** Before a list brings at least this many more changes, searching all members afterwards may be cheaper. */
+/**
+ * When a list will bring at least this many further changes, one scan of all members afterwards may be cheaper than
+ * tracking each change.
+ */
 const BULK_CHANGES = 64;
 
 /** The parts of the engine that follow the member table. */
@@ -47,9 +50,7 @@ export class Membership {
   /** The failure detector sets these two. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
-  /**
-   * Runs of slots that the last merge() took from a list. Nobody needs to hear of these members from us.
-   */
+  /** Runs of slots that the last merge() took from a list. We need not announce these members. */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;
   readonly #queue: UpdateQueue;
@@ -128,7 +129,7 @@ export class Membership {
     let at = first;
     let changes = 0;
     const end = first + count;
-    // What follows from a change can cause another merge.
+    // Acting on a change can cause a nested merge, so first queue the updates of the changes that are still listed.
     this.#queue.relay();
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
@@ -140,7 +141,7 @@ export class Membership {
       // When only the list of changes was full, it is empty again by now. Everything else must grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
-      // Not for packets: they can bring thousands of spoofed members at once.
+      // Do not evict for packets: they can bring thousands of spoofed members at once.
       if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -191,7 +192,7 @@ export class Membership {
     return members.status(slot) === STATUS.left;
   }
 
-  /** Applies a message that was valid before. */
+  /** Applies a message that has already been validated. */
   learn(nowMs: number, message: Uint8Array): void {
     const { codec } = this.#context.kernels;
     codec.u8.set(message, codec.inboxOffset);
@@ -278,7 +279,8 @@ export class Membership {
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
     if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
     this.#applyChanges(nowMs, OWN);
-    // The member announces these bits, but its update will no longer be new to us.
+    // The member also gossips these bits, but that update will not be new to us, and we would not forward it. So
+    // forward it to our slice now.
     if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
@@ -288,9 +290,8 @@ export class Membership {
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
-    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too:
-    // RoundRobin probes some of them separately. These may be nearly all, so go round the whole list, but only
-    // once.
+    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too: RoundRobin
+    // probes some of them separately. Nearly all members may be skipped, so allow one full pass over the list.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelySpoofed();
@@ -371,7 +372,7 @@ export class Membership {
       this.#urgent.noteJoins(nowMs, count);
   }
 
-  /** Acts on a run of new metadata. Returns false when each needs handling of its own. */
+  /** Acts on a run of new metadata. Returns false when each change must be handled separately. */
   #applyUpdates(nowMs: number, first: number, slots: Int32Array): boolean {
     if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
@@ -442,7 +443,7 @@ export class Membership {
           break;
         }
         if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
-        // This is our own update that comes back. An answer would now overtake it.
+        // Our own update about our previous process has come back. A refutation now would overtake that update.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#watcher.onRefuted(nowMs);

@@ -7,7 +7,7 @@ import { type Outbox, SEND } from './outbox.ts';
 
 /** Maximum number of bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
 export const UPDATE_BYTES_MAX = 2304;
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const parts = new Uint8Array(UPDATE_BYTES_MAX);
 /** How many members receive our leave directly. */
 const GOODBYES = 16;
@@ -19,7 +19,7 @@ type Encode = (out: Uint8Array, at: number) => number;
 export class DirectUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  /** Members that may still be warned in this turn. */
+  /** How many more warnings may be sent in this turn. */
   #warningsLeft = 0;
 
   constructor(context: Context, outbox: Outbox) {
@@ -33,7 +33,7 @@ export class DirectUpdates {
     this.#notify(to, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
-  /** The next datagrams are handled. They may cause some warnings. */
+  /** Resets the budget of warnings. Call this before the next datagrams are handled. */
   allowWarnings(): void {
     this.#warningsLeft = ANSWERS_MAX;
   }
@@ -73,8 +73,8 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends members outside of our scope what we believe of them when others claim something else
-   * (protocol §19.22). Members in our scope get it with a ping.
+   * Sends each disputed member outside our scope our own row about it, so that it can refute (protocol §19.22). Members
+   * in our scope get that row with a ping.
    */
   askRemoteZones(): void {
     const { members, scope } = this.#context;

@@ -34,7 +34,7 @@ export class Gate {
   readonly #direct: DirectUpdates;
   readonly #record = new RecordView();
   readonly #networks: readonly Network[];
-  /** True when there are networks. */
+  /** True when `allowedCidrs` restricts the networks. */
   readonly #isPrivate: boolean;
   /** Protocol version 1 has one port for all members, so received ports are ignored. */
   readonly #masksPorts: boolean;
@@ -57,10 +57,10 @@ export class Gate {
   }
 
   /**
-   * The FAST_PATH bits of what needs no filter(). A living member's address is allowed, so only newcomers have to be
-   * checked against the networks. The table knows no zones: it believes only a leader in our zone, which has applied
-   * the same rules as we would, and it leaves pings to the engine, which counts the traffic between zones. `leader` is
-   * a slot.
+   * Returns the FAST_PATH bits of the messages that need no filter(). A living member's address is allowed, so only
+   * newcomers have to be checked against the networks. The table does not know about zones. So with zones it trusts
+   * only a leader in our zone, which has applied the same rules as we would. It also leaves pings to the engine, which
+   * counts the traffic between zones. `leader` is a slot.
    */
   fastPathBits(leader: number): number {
     const { config, scope, self } = this.#context;
@@ -121,7 +121,7 @@ export class Gate {
     const source = record.source() ?? from;
     if (member !== undefined && sameEndpoint(source, member)) return { address: member, isMember: true };
     const address = sameHost(source.ip, from.ip) ? source : from;
-    // Whoever gives a name that we do not know is not worth a search. While thousands join, most askers do.
+    // Skip the address search when the sender gives an unknown name. In a join burst, most senders do.
     const isUnknown = slot < 0 && record.from.length > 0;
     return { address, isMember: (isUnknown ? members.recentSlotAt(address) : members.slotAt(address)) >= 0 };
   }
@@ -139,7 +139,7 @@ export class Gate {
     for (let i = first; i < first + count; i++) this.#filterOne(this.#record.of(codec, i));
   }
 
-  /** False for an accusation by a member whose word does not count (Scope). */
+  /** False for an accusation by a member that the Scope does not trust with it. */
   #isCounted(record: RecordView): boolean {
     const { members, scope } = this.#context;
     const { kind } = record;
@@ -154,8 +154,8 @@ export class Gate {
   }
 
   /**
-   * We refuse an accusation and do not pass it on. But the accuser believes it, so the accused must hear of it and
-   * refute it. When the accused has done so before, the accuser has missed that, and we resend it.
+   * We have refused an accusation and do not forward it. The accuser still believes it, so we notify the accused, which
+   * can refute. If the accused has already refuted, the accuser has missed the refutation, and we resend it.
    */
   #correct(record: RecordView): void {
     const { members } = this.#context;

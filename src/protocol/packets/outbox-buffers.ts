@@ -1,6 +1,6 @@
 import type { Address } from '../../util/address.ts';
 
-/** Maximum number of buffers that wait for an outbox, and the longest memory for messages that is kept. */
+/** The maximum number of idle buffers in the pool, and the size of the largest buffer that is kept, bytes. */
 const IDLE_MAX = 16;
 const KEPT_BYTES_MAX = 65536;
 
@@ -21,14 +21,14 @@ export class OutboxBuffer {
 const idle: OutboxBuffer[] = [];
 
 /**
- * All engines of a thread share the buffers, because usually one of them sends at a time. So with thousands
- * of engines it is always the same memory, which stays in the processor's cache.
+ * All engines of a thread share the buffers, because usually one of them sends at a time. So thousands of engines reuse
+ * the same memory, which stays in the CPU cache.
  */
 export function takeBuffer(): OutboxBuffer {
   return idle.pop() ?? new OutboxBuffer();
 }
 
-/** Nobody may use the buffer and its bytes any more. */
+/** Returns a buffer to the pool. The buffer and its bytes must not be used afterwards. */
 export function returnBuffer(buffer: OutboxBuffer): void {
   if (idle.length < IDLE_MAX && buffer.bytes.length <= KEPT_BYTES_MAX) idle.push(buffer);
 }

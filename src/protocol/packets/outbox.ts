@@ -94,7 +94,7 @@ export class Outbox {
     this.top = end;
   }
 
-  /** The packet in which a message travels alone. */
+  /** Seals a message as a packet of its own, without piggybacked updates. */
   sealed(message: Uint8Array): Uint8Array {
     return this.#seal.seal(message, false);
   }

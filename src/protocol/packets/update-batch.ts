@@ -6,7 +6,7 @@ import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.t
 
 /** Maximum number of bytes of waiting updates. */
 const WAITING_BYTES_MAX = 65536;
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const update = new Uint8Array(UPDATE_BYTES_MAX);
 
 /** Messages that wait for the same receivers. */

@@ -143,8 +143,8 @@ export class UpdateQueue {
   }
 
   /**
-   * Lets the queue grow with the cluster, up to a limit. Otherwise the updates of a large join would evict
-   * itself. Returns false when it did not grow.
+   * Lets the queue grow with the cluster, up to a limit. Otherwise the updates of a large join would evict each other.
+   * Returns false when it did not grow.
    */
   #ensureCapacity(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {
     const { queue } = this.#context.kernels;

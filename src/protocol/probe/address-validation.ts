@@ -18,20 +18,20 @@ export const VALIDATIONS_MAX = 1024;
 /** Pings to a newcomer that does not answer. */
 export const VALIDATION_PINGS = 2;
 
-/** On average, a search for a sender looks at so many rows of the member table for each datagram. */
+/** The amortized cost of searches for a sender, in rows of the member table per datagram. */
 const ROWS_PER_DATAGRAM = 64;
 
 /**
  * The sender of a datagram, with the last engine that found a member there, and the change count of its table at that
- * time. The transport uses one object for all datagrams of a sender, so this serves nearly all lookups. A Map lookup
- * costs ten times as much.
+ * time. The transport uses one object for all datagrams of a sender, so this cache serves nearly all lookups. A Map
+ * lookup costs ten times as much.
  */
 interface Sender extends Address {
   memberOf?: number;
   changeCount?: number;
 }
 
-/** Engines of this thread so far. */
+/** The number of engines that this thread has created. */
 let engines = 0;
 
 /** A newcomer that we have asked. */
@@ -79,7 +79,7 @@ export class AddressValidation {
    */
   screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
-    // An unknown sender has no key.
+    // With encryption enforced, no validation is needed: an outsider has no key.
     if (config.verifyIncoming && config.keyring !== undefined && config.keyring.size > 0) return;
     if (from.changeCount === members.changeCount && from.memberOf === this.#engine) return;
     if (members.recentSlotAt(from) >= 0 || this.#findsSender(from)) {
@@ -106,9 +106,8 @@ export class AddressValidation {
   }
 
   /**
-   * True when a search has found the sender among the members. From then on its datagrams cost next to
-   * nothing. There are so few searches that all datagrams share a small price, however many members there
-   * are.
+   * Searches the members for the sender, and returns true when it is found. Its later datagrams then hit the cache.
+   * Searches are rate-limited, so the amortized cost per datagram is small at any cluster size.
    */
   #findsSender(from: Address): boolean {
     const { members } = this.#context;

@@ -65,8 +65,7 @@ export class NameClaim implements Waiting {
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * An address at which nobody answered. When a member still believes in it, we repeat the update without
-   * asking again.
+   * An address at which nobody answered. If a member still lists us there, we repeat the update without probing again.
    */
   #empty: Address | undefined;
 

@@ -8,9 +8,9 @@
 export const PHI_WINDOW = 1000;
 
 /**
- * The share of a normal distribution above y standard deviations, as -log10. Uses erfc from Numerical Recipes
- * in logarithmic form, so that very small shares do not become 0. The relative error of the share is below
- * 1.2e-7.
+ * The upper tail probability of a normal distribution beyond y standard deviations, as -log10. Uses erfc from Numerical
+ * Recipes in logarithmic form, so that tiny probabilities do not underflow. The relative error of the probability is
+ * below 1.2e-7.
  */
 function minusLog10Above(y: number): number {
   const z = Math.abs(y) / Math.SQRT2;
@@ -18,7 +18,7 @@ function minusLog10Above(y: number): number {
   let sum = 0.17087277;
   for (const c of [-0.82215223, 1.48851587, -1.13520398, 0.27886807, -0.18628806, 0.09678418, 0.37409196, 1.00002368])
     sum = sum * t + c;
-  // ln of half of erfc(z): the smaller share, beyond |y|.
+  // ln(erfc(z) / 2): the probability of the tail beyond |y|.
   const ln = Math.log(t / 2) - z * z - 1.26551223 + sum * t;
   return y >= 0 ? -ln / Math.LN10 : -Math.log1p(-Math.exp(ln)) / Math.LN10;
 }

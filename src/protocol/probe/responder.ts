@@ -25,7 +25,7 @@ export const CRASH_STREAMS_MAX = 8;
 const PROBE_ANSWERS = 2;
 const PROBE_ANSWERS_BYTES = 36;
 
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const standing = new Uint8Array(PING_BYTES_MAX);
 
 /** A ping that we send on behalf of another member (protocol §5.5). */
@@ -62,7 +62,7 @@ class IndirectProbe implements Waiting {
   }
 
   onNack(): void {
-    // Nobody probes for us under this number.
+    // This ping is sent directly, so no nack can come for its sequence number.
   }
 }
 
@@ -116,7 +116,8 @@ export class Responder {
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
     if (slot >= 0 && isGone(members.status(slot))) this.#notifyGone(slot, record, from);
-    // Members behind a changed address announce these facts in their alive messages and acks too.
+    // Trust the ping only if it comes from the member's IP. A member behind address translation also announces its
+    // flags in its alive messages and acks.
     if (ext !== 0 && slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
       this.#membership.onHeard(slot);
       this.#membership.noteExt(nowMs, slot, ext);
@@ -145,7 +146,8 @@ export class Responder {
   }
 
   /**
-   * What answer() sends a member of the fast profile, without the sequence number. Empty when it depends on the time.
+   * The ack that answer() would send to a member of the fast profile, without the sequence number. Empty when the ack
+   * depends on the time.
    */
   standingAck(nowMs: number): Uint8Array {
     const payload = this.#layers.standingAckPayload(nowMs);

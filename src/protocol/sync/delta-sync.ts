@@ -22,18 +22,16 @@ import { type MergedRows, SyncRows } from './sync-rows.ts';
 
 /** With fewer members it is cheaper to send everything than to find the differences. */
 const SKETCH_MEMBERS_MIN = 17;
-/** A member that differs counts as one item on each side. Reserving less than ten members saves nothing. */
+/** A member that differs counts as one item on each side. A sketch for fewer than ten members saves nothing. */
 const ITEMS_MIN = 20;
 /**
- * Reserve of cells per item. With four cells per item and this reserve, one sketch in a thousand cannot be
- * read.
+ * Sketch cells per item, and spare cells. With each item hashed to four cells, one sketch in a thousand cannot be
+ * decoded at this size.
  */
 const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
-/**
- * Rows in a block of a list of joins. The records of a larger block would not stay in the processor's cache.
- */
+/** Rows in a block of a list of joins. The records of a larger block would not stay in the CPU cache. */
 const LIST_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
@@ -71,7 +69,7 @@ interface Conversation {
   readonly salt: number;
 }
 
-/** The exchange that has used a digest last. Others wait for it for so many of their turns. */
+/** The exchange that last used a digest. Other exchanges wait for it, for at most `turnsLeft` of their turns. */
 interface DigestUse {
   readonly conversation: Conversation;
   turnsLeft: number;
@@ -124,7 +122,8 @@ export class DeltaSync {
     this.#streams = streams;
     this.#rows = new SyncRows(context, membership, gate);
     this.#key = config.syncKey?.slice() ?? new Uint32Array(0);
-    // Draw random numbers only when they are needed. Then engines without delta push-pull behave as before.
+    // Draw random numbers only when they are needed. So the random sequence of an engine without delta push-pull is not
+    // affected.
     if (config.deltaSync && this.#key.length !== 4) this.#key = Uint32Array.from({ length: 4 }, () => prng.next());
   }
 

@@ -1,8 +1,8 @@
 import { mixBits } from '../../util/hash.ts';
 
 /**
- * A set of hashes of up to 53 bits. A Set would make an object of each such number. Others can choose the
- * hashes, so the place of each depends on a secret `salt`.
+ * A set of hashes of up to 53 bits. A Set would box each such number. Remote peers can choose the hashes, so the bucket
+ * of each depends on a secret `salt`.
  */
 export class KeySet {
   readonly #salt: number;
@@ -13,7 +13,7 @@ export class KeySet {
   /** `count` is the capacity, in keys. */
   constructor(salt: number, count: number) {
     this.#salt = salt;
-    // The system provides a new page twice when it is read before it is written.
+    // Write the memory first: a fresh page that is read before it is written causes two page faults.
     this.#places = new Float64Array(2 ** Math.ceil(Math.log2(2 * count + 1))).fill(0);
   }
 

@@ -21,8 +21,8 @@ import { VersionCheck } from './versions.ts';
  */
 const TURN_POINTS = 1000;
 /**
- * The work per turn on the answer to a request of ours. Usually it belongs to a join, which somebody waits for. With
- * short turns the pauses would take as long as the work, and on a busy machine three times as long.
+ * The points per turn for merging the answer to a request of ours. That is usually a join, which somebody waits for.
+ * With short turns the pauses would take as long as the work, and on a busy machine three times as long.
  */
 const OWN_TURN_POINTS = 5000;
 /** Cost of reading a node state, and of writing it into the table. */
@@ -236,7 +236,7 @@ export class Merger {
   #check(job: Job, versions: VersionCheck, nodes: number): void {
     const { stateCodec: codec } = this.#context.kernels;
     this.isSeen ||= this.#listsUs(nodes);
-    // Only a merge filter needs more than one member that understands us.
+    // Without a merge filter, stop at the first member that is compatible with us.
     for (let i = 0; i < nodes && (job.members || !versions.isAccepted); i++) {
       const record = this.#record.of(codec, i);
       const { status } = record;

@@ -54,7 +54,7 @@ export class PushPull {
   readonly #shedding: Shedding;
   /** True once a join of ours has worked. */
   hasJoined = false;
-  /** False while we know members only from packets. They are of the cluster that we are about to join. */
+  /** False while we know members only from packets. Those members belong to the cluster that we are about to join. */
   #hasCluster = false;
   #tickToken = 0;
   /**
@@ -107,8 +107,8 @@ export class PushPull {
 
   /** Exchanges state with one random member. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    // Under overload it would fetch deaths that are on their way. A row carries no confirmation, so we would have to
-    // check each of them, and so would everybody to whom we pass them on.
+    // Skip the exchange under overload, because it would fetch deaths that are already on their way. A row carries no
+    // confirmation, so we would have to check each death, and so would every member that we forward it to.
     const isShed = this.#shedding.sheds(lateMs);
     const pauseMs = isShed ? Math.min(SHED_PAUSE_MS, this.#intervalMs()) : this.#intervalMs();
     this.#tickToken = this.#context.timers.schedule(nowMs + pauseMs, TIMER.pushPullTick, 0);
@@ -132,7 +132,7 @@ export class PushPull {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
       return;
     }
-    // What we miss may be on its way, or wait in the sockets of others.
+    // Under overload, the updates that we lack may be in flight, or unread in the sockets of other members.
     if (this.#shedding.sheds(lateMs)) {
       this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
       return;
@@ -151,7 +151,7 @@ export class PushPull {
       if (error !== undefined) {
         if (!isInsisting) return;
         if (this.#retriesLeft === 0) {
-          // Everybody may be busy with the same burst, so take more and more time.
+          // All members may be busy with the same burst, so back off exponentially.
           if (this.#forcedExchanges > 0) return;
           this.#forcedExchanges = 1;
           this.#scheduleEarly(atMs);
@@ -183,8 +183,8 @@ export class PushPull {
   }
 
   /**
-   * Plans exchanges after a join burst. The first comes after one to two times `delayMs`, so
-   * that not all members begin at once. Some more follow at growing distances.
+   * Plans exchanges after a join burst. The first comes after one to two times `delayMs`, so that not all members begin
+   * at once. Some more follow at growing intervals.
    */
   planRepairExchanges(nowMs: number, delayMs: number, count = REPAIR_EXCHANGES): void {
     this.#earlyStep = 0;
@@ -333,8 +333,8 @@ export class PushPull {
   }
 
   /**
-   * A newcomer that joins during a join burst gets the other joiners later, in one list (protocol §24.5).
-   * Whoever has a name that we know gets everything, because it has to see what we know of that name.
+   * A newcomer that joins during a join burst gets the other joiners later, in one list (protocol §24.5). A joiner
+   * whose name we already know gets the full state, because it has to see our row for that name.
    */
   #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
     if (!head.join) return 'exchange';

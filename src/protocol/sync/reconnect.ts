@@ -7,14 +7,17 @@ import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
-/** Least time between two attempts that probes of unknown members cause, ms. Anybody can send such probes. */
+/**
+ * The minimum interval between two reconnects that probes from unknown members trigger, ms. Anybody can send such
+ * probes.
+ */
 export const RECALL_MS = 1000;
-/** A join that takes longer no longer holds back the next one, ms: the network may have failed again. */
+/** A running join blocks the next one for at most this long, ms, because the network may have failed again. */
 const JOIN_MS = 1000;
 
 /**
- * Reconnects with members that are not in our cluster any more. It pings the member by name, and joins only
- * when that answers: a ping costs one packet, and a foreign process that has the address by now ignores it.
+ * Reconnects with members that are not in our cluster any more. It pings the member by name, and joins only when the
+ * member answers: a ping costs one packet, and a foreign process that has the address by now ignores it.
  */
 export class Reconnect {
   readonly #context: Context;
@@ -44,7 +47,8 @@ export class Reconnect {
       if (payload === undefined) return;
       const { members } = this.#context;
       const slot = members.find(name);
-      // Only its refutation brings it back, and a state leaves out members that look spoofed.
+      // Only its own refutation revives the member, so prompt one. Also mark it as heard, because a state omits members
+      // that look spoofed.
       if (slot >= 0 && members.status(slot) === STATUS.dead) {
         this.#membership.onHeard(slot);
         this.#direct.warn(slot);

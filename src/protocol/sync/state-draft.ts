@@ -121,8 +121,8 @@ export class StateDraft {
     if (need > this.#bytesMax) return false;
     const done = Math.min(top, this.#slot + SLOTS_PER_TURN);
     const all = done === top ? need : Math.ceil((need / done) * top * SPARE);
-    // A large buffer gets the largest size at once. To copy it later would stop the engine, and memory that
-    // is never written costs nothing.
+    // A large buffer gets the largest size at once. Copying it later would stall the engine, and memory that is never
+    // written costs nothing.
     const bytes = all > 2 * COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
     this.#resize(bytes + this.#ownUserState.length);
     return true;

@@ -24,7 +24,7 @@ const MERGE_ROWS = 64;
  * C++.
  */
 const TURN_CHANGES = 256;
-/** What a row costs that has no consequences of its own, in changes. */
+/** The cost of a row that has no consequences of its own, as a fraction of a change. */
 const ROW_CHANGES = 1 / 16;
 /** Slots that are looked at in one turn. */
 const TURN_SLOTS = 16_384;
@@ -58,8 +58,8 @@ export class SyncRows {
   }
 
   /**
-   * Slots that are in at least one of the lists, each once. A Set would be ten times slower, and others can
-   * make us do this with a hundred thousand.
+   * Slots that are in at least one of the lists, each once. A Set would be ten times slower, and a peer can make us do
+   * this for a hundred thousand slots.
    */
   union(...lists: readonly ArrayLike<number>[]): Uint32Array {
     const isIn = new Uint8Array(this.#context.members.slotsEnd);

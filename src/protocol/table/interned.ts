@@ -81,7 +81,7 @@ export interface MemberAttributes {
 }
 
 /**
- * Words 1 to 4 of the profile show that it is still the same. They contain its versions, its port and an IPv4
+ * Words 1 to 4 of the profile serve to validate the cache entry. They contain its versions, its port and an IPv4
  * address. They are fields with signed numbers, because V8 reads those fastest.
  */
 interface KnownAttributes extends MemberAttributes {
@@ -140,13 +140,16 @@ export class Profiles {
   }
 }
 
-/** V8 turns an array into a slow table when an index is far behind its end, but not when its length grows. */
+/**
+ * Stores a value by id. V8 switches an array to dictionary mode when an index is far beyond its end, but not when its
+ * length is set first.
+ */
 export function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
   if (id > known.length) known.length = id;
   known[id] = value;
 }
 
-/** The words contain the whole address of IPv4. */
+/** An IPv4 address needs no comparison here, because the four profile words contain all of it. */
 function isIpAt(profile: MemberAttributes, u8: Uint8Array, at: number): boolean {
   if (u8[at + PROFILE.ipLength] === 4) return true;
   const { ip } = profile.address;
@@ -158,7 +161,7 @@ const allNames = new WeakMap<Interner, NameTexts>();
 const allProfiles = new WeakMap<Interner, Profiles>();
 const allAddresses = new WeakMap<Interner, Map<number | string, number>>();
 
-/** The kept texts of an interner with names. */
+/** The cache of decoded texts for an interner of names. */
 export function textsOf(names: Interner): NameTexts {
   let texts = allNames.get(names);
   if (texts === undefined) {
@@ -168,7 +171,7 @@ export function textsOf(names: Interner): NameTexts {
   return texts;
 }
 
-/** The kept objects of an interner with profiles. */
+/** The cache of decoded objects for an interner of profiles. */
 export function profilesOf(profiles: Interner): Profiles {
   let known = allProfiles.get(profiles);
   if (known === undefined) {

@@ -17,7 +17,9 @@ export const BURST = {
 
 /** How long members keep discovering the last joiners after a burst, ms. */
 const SETTLING_MS = 10_000;
-/** A member that expects a list does not ask for this long, ms: the longest batching delay plus a margin. */
+/**
+ * A member that expects a list starts no state exchange for this long, ms: the longest batching delay plus a margin.
+ */
 export const EXPECTED_MS = 40_000;
 /**
  * Added to that time for each member that is served first, ms, for up to MEMBERS_MAX of them. Otherwise a

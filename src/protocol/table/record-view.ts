@@ -208,7 +208,8 @@ export class RecordView implements AliveParts {
 const RECORDS = new RecordView();
 
 /**
- * The first of the records [first, end) with this name, or `end`. For long lists: few records cost a call.
+ * The first of the records [first, end) with this name, or `end`. It is made for long lists: an inline check rejects
+ * most records without a call.
  */
 export function nextNamed(codec: PacketCodec, first: number, end: number, name: Uint8Array): number {
   const { recordsOffset, u8, u32 } = codec;

@@ -3,9 +3,9 @@ import type { TableView } from './table-view.ts';
 import type { UnverifiedMembers } from './unverified-members.ts';
 
 /**
- * The members that this node deals with by itself: it probes them, gossips to them, exchanges states with
- * them and asks them for help. Normally these are all members (Everybody). With zones they are only the
- * members of our own zone (Zones).
+ * The members that this node deals with directly: it probes them, gossips to them, exchanges states with them and asks
+ * them for help. Normally these are all members (Everybody). With zones they are only the members of our own zone
+ * (Zones).
  */
 export interface Scope {
   /** True when there can be members outside of the scope. */

@@ -42,8 +42,8 @@ export class SenderTags {
 }
 
 /**
- * Maximum number of members at one position that can be found. Honest names share one in pairs at most; spoofed ones
- * could make a search slow.
+ * Maximum number of members at one position that can be found. At most two honest names share a position, but spoofed
+ * names could make a search slow.
  */
 const SHARED_MAX = 4;
 

@@ -1,15 +1,12 @@
 import type { Context } from './context.ts';
 
-/**
- * A timer that is this late means that the processor is overloaded, ms. Otherwise timers are only a few ms
- * late.
- */
+/** A timer that is this late means that the CPU is overloaded, ms. Otherwise timers are only a few ms late. */
 const LATE_MS = 50;
 
 /**
- * Load shedding (protocol §24.6): while timers are late, periodic work that can wait is skipped, so that
- * urgent work gets the processor. Lifeguard lets a slow member probe less (its local health multiplier). Late
- * timers show the same earlier, before an ack is missing. Each kind of work has its own object.
+ * Load shedding (protocol §24.6): while timers are late, periodic work that can wait is skipped, so that urgent work
+ * gets the CPU. Lifeguard lets a slow member probe less (its local health multiplier). Late timers reveal the overload
+ * earlier, before an ack is missing. Each kind of work has its own object.
  */
 export class Shedding {
   readonly #context: Context;

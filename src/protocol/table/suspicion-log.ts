@@ -26,10 +26,10 @@ export interface SuspicionRecord {
 export class SuspicionLog {
   readonly #self: string;
   /**
-   * A ring of SUSPICIONS_KEPT entries with STRIDE values each: a suspicion; or the name of a member that was
-   * declared dead without a suspicion here, who said so, and when we heard it. The latter is the usual case.
-   * When many members fail, each of the others has one for each of them, and objects would cost more than the
-   * rest of the work.
+   * A ring of SUSPICIONS_KEPT entries with STRIDE values each: a suspicion; or the name of a member that was declared
+   * dead without a suspicion here, who said so, and when we heard it. The second form is the usual one. In a mass
+   * failure every survivor logs an entry for every failed member, and an object per entry would cost more than the rest
+   * of the work.
    */
   #entries: (Suspicion | string | number)[] = [];
   #count = 0;
@@ -85,8 +85,8 @@ export class SuspicionLog {
   }
 
   /**
-   * Call this before members are removed, because their slots are used again. Until then the log reads no
-   * names: in a storm of suspicions it forgets nearly all of them sooner.
+   * Call this before members are removed, because their slots are used again. Until then the log reads no names: in a
+   * storm of suspicions, nearly all entries are overwritten before their names are needed.
    */
   keepNames(): void {
     if (!this.#hasUnnamed) return;

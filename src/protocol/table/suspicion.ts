@@ -32,8 +32,8 @@ export class Suspicion {
   remindToken = 0;
   reminders = 0;
   /**
-   * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
-   * followed.
+   * The fields for the SuspicionLog: the suspect's slot, its name (filled in some time after the end), the position in
+   * the log, and the steps and outcome.
    */
   slot = -1;
   name = '';

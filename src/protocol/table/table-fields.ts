@@ -19,7 +19,7 @@ export function listedChanges(table: MemberTable): number {
   return table.u32[TABLE.outCount >>> 2] as number;
 }
 
-/** What the last merge lacked to go on: a NEED. */
+/** The resource that the last merge ran out of: a value of NEED. */
 export function neededSpace(table: MemberTable): number {
   return table.u32[TABLE.need >>> 2] as number;
 }

@@ -22,10 +22,10 @@ import type { UnverifiedMembers } from './unverified-members.ts';
 /** Minimum capacity for addresses, in members. */
 const ADDRESSES_MIN = 4096;
 
-/** So many IPs are looked up in the table each second. For more of them a map is made. */
+/** At most this many IPs per second are looked up by a scan of the table. Further lookups use a map. */
 const SEARCHES_MAX = 8;
 
-/** Usual bytes of a name and a profile, and how many more all rows may have together. */
+/** The usual bytes of a name and a profile, and the total excess over that at which rows count as long. */
 const USUAL_BYTES = 64;
 const LONG_BYTES = 1048576;
 
@@ -43,8 +43,8 @@ export class TableView {
   /** Addresses of nodes that are no members (noteVouched). */
   readonly #vouched = new Set<number | string>();
   /**
-   * The last address without a living member, the change count of the table at that time, and who was there.
-   * It can come again with each of the many messages in a datagram.
+   * A cache of the last search that found no living member: the address, the table's change count, and the slot found.
+   * Each of the many messages in a datagram may repeat that search.
    */
   #searched: Address | undefined;
   #searchedAt = -1;
@@ -55,7 +55,7 @@ export class TableView {
   /** Searches by IP in the second that began at #secondMs. */
   #searches = 0;
   #secondMs = Number.NEGATIVE_INFINITY;
-  /** The table's memory, and a view of it. To ask the view for its buffer is slow. */
+  /** The table's memory, and a view of it. Both are cached, because reading `buffer` from a view is slow. */
   #arena: Arena;
   #f64: Float64Array;
 
@@ -247,8 +247,8 @@ export class TableView {
   }
 
   /**
-   * The first slot from `from` on whose member announced the fast profile, whatever its status; -1 when there
-   * is none. It passes over others in a short loop: a hundred thousand spoofed members must not stop us.
+   * The first slot from `from` on whose member announced the fast profile, whatever its status; -1 when there is none.
+   * It skips other members in a tight loop, so that a hundred thousand spoofed members cannot stall the engine.
    */
   nextFast(from: number): number {
     const { rowsOffset, u32 } = this.#kernels.table;
@@ -376,7 +376,7 @@ export class TableView {
     return -1;
   }
 
-  /** The same without a search: -1 also when nobody has asked for this address lately. */
+  /** Like slotAt(), but only from the cache: also -1 when this address was not looked up recently. */
   recentSlotAt(address: Address): number {
     const slot = this.#slotOf(this.#nameByAddress.get(addressKey(address)) ?? 0);
     return slot >= 0 && this.#isAt(slot, address) && this.status(slot) <= STATUS.suspect ? slot : -1;
@@ -415,8 +415,8 @@ export class TableView {
   }
 
   /**
-   * The slot of the only member with this IP, -1 when several have it. A search is ten times cheaper than
-   * making the map, but unverified members may ask for any number of them.
+   * The slot of the only member with this IP, -1 when several have it. A search is ten times cheaper than making the
+   * map, but unknown senders can trigger any number of searches.
    */
   #slotAtHost(nowMs: number, ip: Uint8Array): number | undefined {
     const key = hostKey(ip, 0, ip.length);

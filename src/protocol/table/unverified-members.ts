@@ -52,8 +52,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * The number of members for all calculations. While we are flooded, at most half of them may be unverified
-   * members.
+   * The number of members for all calculations. While we are flooded, unverified members make up at most half of this
+   * number.
    */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
@@ -87,14 +87,14 @@ export class UnverifiedMembers {
     this.#rate(-1);
   }
 
-  /** We may never hear this member, but others do: those of its zone, or its neighbours on the ring. */
+  /** Marks a member as verified. We may never hear it ourselves, but its zone or its ring neighbours do. */
   vouchFor(slot: number): void {
     const { u8 } = this.#kernels.table;
     const at = this.#flagsAt(slot);
     u8[at] = (u8[at] as number) | ROW_FLAG.heard;
   }
 
-  /** There was no unverified member among some random members. */
+  /** Call this when a random sample contained no unverified member. */
   onNoneFound(): void {
     this.#rate(-1);
   }
@@ -176,7 +176,9 @@ export class UnverifiedMembers {
     this.#watch?.();
   }
 
-  /** By now the queue is full of updates of spoofed members, before those of real ones. */
+  /**
+   * Removes the queued updates about unverified members, which by now fill the queue ahead of those about real members.
+   */
   #enterFlood(): void {
     this.countHeard();
     const { queue, table } = this.#kernels;

@@ -8,7 +8,7 @@ import type { TableView } from './table-view.ts';
 /** This many changes of members are reported, and as many broadcasts. */
 export const UPDATES_KEPT = 64;
 
-/** All engines of a thread use it, each during one call. */
+/** A scratch object that all engines of a thread share. It is valid only during one call. */
 const entry = new JournalEntry();
 
 interface Change {
@@ -26,7 +26,7 @@ export class UpdateMemory {
   /** The names of the journal's entries before #namedEnd, at their places. */
   readonly #names: string[] = [];
   #namedEnd = 0;
-  /** A ring. */
+  /** A ring buffer. */
   readonly #broadcasts: RecentUpdate[] = [];
   #broadcastCount = 0;
 

@@ -19,7 +19,7 @@ export class ZoneTraffic {
     this.#byZone = byZone;
   }
 
-  /** We are about to deal with this member. Afterwards its address is found without a search. */
+  /** Call this before sending to a member. It caches the member's address, so that count() needs no search. */
   expect(slot: number): void {
     if (!this.#zones.has(slot)) this.#members.slotAt(this.#members.address(slot));
   }

@@ -8,8 +8,8 @@ import type { Zones } from './zones.ts';
 /** Pause between two packets to the same relay, ms. Updates in the meantime are sent together. */
 const PAUSE_MS = 20;
 /**
- * A relay passes on this many messages in a second, and more for a short time. So a flood in one zone does
- * not reach the others: they get what changed with the next exchange of lists.
+ * The token bucket of a relay: messages per second, and the burst size. So a flood in one zone does not reach the other
+ * zones, which get the changes with the next state exchange.
  */
 const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
@@ -27,7 +27,7 @@ export class ZoneUpdates {
   /** Waiting updates by the slot of their receiver. */
   readonly #waiting = new Map<number, UpdateBatch>();
   #isPaused = false;
-  /** How many messages we may still pass on, at this time. */
+  /** The tokens left in the bucket, and when they were counted. */
   #left = MESSAGES_AT_ONCE;
   #leftMs = 0;
 
@@ -37,7 +37,10 @@ export class ZoneUpdates {
     this.#zones = zones;
   }
 
-  /** Sends the message bytes[start, end) about a member to the other zones, if that is our part. */
+  /**
+   * Sends the message bytes[start, end) about a member to the other zones, if we are the relay that is responsible for
+   * it.
+   */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
     const { members, timers } = this.#context;
     // A suspicion concerns only the member's own zone. An update about another zone has come from there.

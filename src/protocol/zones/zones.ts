@@ -10,7 +10,7 @@ import { ProfileZones } from './profile-zones.ts';
 /** So many members of each zone pass on updates to the other zones. */
 export const RELAYS = 3;
 
-/** What a slot has instead of a zone's id. */
+/** Special values of a slot's zone id. */
 const FREE = 0;
 const NO_ZONE = 1;
 
@@ -104,7 +104,7 @@ export class Zones implements ZoneScope {
   believes(kind: number, subject: number, accuser: number): boolean {
     const zone = this.#zoneIn(subject);
     if (zone === undefined || this.#own === undefined || subject === accuser) return true;
-    // We refute it.
+    // An accusation against us always counts, so that we refute it.
     if (subject === this.#members.selfSlot) return true;
     if (kind === MESSAGE.suspect && zone !== this.#own) return false;
     const id = this.#idAt[accuser] ?? FREE;
