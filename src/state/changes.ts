@@ -53,7 +53,7 @@ export class MapChanges {
     }
   }
 
-  /** Runs another callback of the program in its turn among the changes. */
+  /** Queues another callback of the program, in order with the changes. */
   defer(run: () => void): void {
     this.#waiting.push(run);
   }

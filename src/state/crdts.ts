@@ -15,8 +15,8 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * Most writers in the vector of a register's value. The vector hides an overwritten value only until its tombstone
- * arrives, so the writers of long ago are not needed.
+ * The maximum number of writers in the version vector of a register's value. The vector hides an overwritten value only
+ * until its tombstone arrives, so old writers are not needed.
  */
 const VECTOR_MAX = 16;
 
@@ -201,7 +201,7 @@ function siblingsOf(store: MapStore, name: Uint8Array): Sibling[] {
   );
 }
 
-/** Those that no other one has overwritten. */
+/** The siblings that no other sibling has overwritten. */
 function visible(siblings: readonly Sibling[]): Sibling[] {
   const seen = new Map<string, number>();
   for (const { vector } of siblings) {
@@ -210,7 +210,7 @@ function visible(siblings: readonly Sibling[]): Sibling[] {
   return siblings.filter(({ dot }) => (seen.get(dot.writer) ?? 0) < dot.sequence);
 }
 
-/** The vector of a value that replaces these, the latest writers first. */
+/** The version vector of a value that replaces these siblings, the latest writers first. */
 function vectorAfter(siblings: readonly Sibling[]): [writer: string, sequence: number][] {
   const vector = new Map<string, number>();
   const dots = siblings.map(({ dot }) => [dot.writer, dot.sequence] as const);

@@ -1,6 +1,6 @@
 import { latin1, textOf } from '../util/bytes.ts';
 
-/** Places for texts. Two neighbours belong to one hash. */
+/** The size of the cache. It is two-way set-associative: each hash has two adjacent entries. */
 const PLACES = 1 << 15;
 /** Longer texts are not kept. */
 const BYTES_MAX = 96;
@@ -8,8 +8,8 @@ const BYTES_MAX = 96;
 let kept: string[] | undefined;
 
 /**
- * latin1() for bytes that come again and again, such as the names in messages. It mostly returns the string
- * of the last time. That needs no memory, and a Map finds it without hashing or comparing it.
+ * latin1() with a cache, for recurring bytes such as the names in messages. It usually returns the same string object
+ * as last time. That allocates nothing, and a Map finds the string without hashing or comparing it.
  */
 export function recurringLatin1(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > BYTES_MAX) return latin1(bytes, start, end);

@@ -375,10 +375,7 @@ export class ReplicatedMap {
     return restored;
   }
 
-  /**
-   * Takes nothing from other members until the returned function is called. For the time of reading a
-   * snapshot.
-   */
+  /** Defers all messages from other members until the returned function is called. Use it while a snapshot is read. */
   hold(): () => void {
     this.#replica.hold();
     return () => {
@@ -422,7 +419,7 @@ export class ReplicatedMap {
     });
   }
 
-  /** No call of the program is running, so an error has nowhere to go. */
+  /** This does not run inside a call of the program, so an error is reported instead of thrown. */
   #writeMerged(key: string, value: Uint8Array): void {
     try {
       this.set(key, value);

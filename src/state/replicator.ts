@@ -68,7 +68,7 @@ export interface ReplicatorOptions extends MapProblems {
 interface OpenMap {
   readonly map: ReplicatedMap;
   readonly replica: Replica;
-  /** Its name, behind the length. */
+  /** The map's name with its length prefix. */
   readonly prefix: Uint8Array;
   /** What our engine was last told. */
   checksum?: number;
@@ -138,7 +138,8 @@ export class Replicator {
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
     const seed = (this.#options.seed ^ hash(name)) >>> 0;
-    // With the same seed both send their first records at the same moment, so that these share a packet.
+    // With the same seed, the directory and the map send their first records at the same moment, so they share a
+    // packet.
     this.#directory ??= this.#openDirectory(seed);
     const directory = this.#directory;
     const id = mapIdAt(prefixOf(name), 0);
@@ -274,7 +275,8 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // A record that lost against a wrong stamp would count as seen, and stay lost. An exchange brings it later.
+    // Drop the message: a record that lost against a wrong stamp would count as seen and stay lost. An exchange brings
+    // it later.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {
@@ -375,7 +377,7 @@ export class Replicator {
   }
 }
 
-/** A map's name behind its length. */
+/** A map's name with its length prefix. */
 function prefixOf(name: string): Uint8Array {
   const bytes = bytesOf(name);
   return concatBytes([Uint8Array.of(bytes.length), bytes]);

@@ -35,7 +35,8 @@ export interface ChecksumFirstPlan {
   /** Compares all records. */
   readonly full: Strategy;
   /**
-   * With more writers on either side, digests cost more than comparing everything, unless much differs.
+   * When either side has more writers than this, version digests cost more than the full comparison, unless many
+   * records differ.
    */
   readonly writersMax: number;
 }
@@ -59,9 +60,9 @@ interface Checksums {
  * The side that ended a stage of versions sends sums again. "equal" ends the conversation; otherwise the
  * other side opens the full comparison.
  *
- * With many writers the acceptor opens the full comparison at once. If its sums show that much differs, the
- * opener keeps them, and opens a stage of versions first. Afterwards it answers them if something may still
- * differ.
+ * With many writers the acceptor opens the full comparison at once. If the acceptor's sums show many differences, the
+ * opener sets that message aside and opens a stage of versions first. It answers the message afterwards if something
+ * may still differ.
  *
  * The first byte of a message names its strategy. Stores with different hash keys (when not all nodes have
  * the same one yet) compare only versions, and `needsFull` stays true.
@@ -123,7 +124,7 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // When the versions show no difference, it lies among the writes that both sides cover.
+      // When the versions show no difference, the difference lies among the writes that both sides cover.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }

@@ -24,8 +24,8 @@ const FORMAT_VERSION = 1;
 /** Maximum size in bytes of a message: a budget, and one record above it. */
 export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
- * Limits for the number of records in a message, and for the bytes of everything else. A receiver can handle
- * this much in a few milliseconds. Senders stay well below.
+ * The maximum number of bytes in a message besides its records. A receiver can handle this much in a few milliseconds.
+ * Senders stay well below it.
  */
 const REST_BYTES_MAX = 1 << 18;
 /** Maximum number of runs of one writer in a digest. */
@@ -136,7 +136,7 @@ export function beginMessage(strategy: number, flags: number, capacity: number):
   return out;
 }
 
-/** Reads these bytes. Flags outside `flagsAll` are malformed. */
+/** Reads the three bytes that beginMessage() writes. Flags outside `flagsAll` are malformed. */
 export function openMessage(
   strategy: number,
   bytes: Uint8Array,
@@ -219,7 +219,9 @@ export class EntryWriter {
     return added;
   }
 
-  /** Writes the number of a known writer and returns it, or else the name. */
+  /**
+   * Writes a known writer's number and returns that writer. For a new writer it writes the name and returns undefined.
+   */
   #name(name: string): { sequence: number } | undefined {
     const known = this.#writers.get(name);
     this.#out.varint(known?.number ?? 0);
@@ -235,14 +237,12 @@ export const ENTRY_BYTES_MIN = 8;
 const VERSION_BYTES_MIN = 4;
 const COVER_BYTES_MIN = 3;
 
-/** All readers of a thread use this, each during one call. It grows with the messages. */
+/** A scratch buffer that all readers of a thread share, valid only during one call. It grows with the messages. */
 let fields = new Int32Array(0);
 
 interface Writer {
   readonly name: string;
-  /**
-   * Other names may not encode to the bytes that they came in, so the kernel's hash of them does not count.
-   */
+  /** A name that is not ASCII may not re-encode to the received bytes, so the kernel's hash of it cannot be used. */
   readonly isAscii?: boolean;
   sequence: number;
 }
@@ -256,7 +256,9 @@ export class EntryReader {
     this.#in = input;
   }
 
-  /** They come first in a message. Those that are not `isWanted` cost neither hashes nor objects. */
+  /**
+   * Reads the entries, which come first in a message. Entries that `isWanted` rejects cost neither hashes nor objects.
+   */
   entries(hash?: MessageHash, isWanted?: (writer: string, sequence: number) => boolean): StateEntry[] {
     const input = this.#in;
     const count = input.count(ENTRY_BYTES_MIN);

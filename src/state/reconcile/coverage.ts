@@ -48,8 +48,8 @@ export function versionBytes({ writer, ahead }: WriterVersion, runsMax: number):
 }
 
 /**
- * Chooses as many versions as fit into `capacity` bytes. Those of the writers in this exchange come first. Then come
- * others, from a place that the salt chooses, so that all get their turn.
+ * Chooses as many versions as fit into `capacity` bytes. Those of the writers in this exchange come first. The others
+ * follow from an offset that the salt chooses, so that every writer is sent eventually.
  */
 export function versionsToSend(
   log: WriterLogView,

@@ -22,7 +22,7 @@ export class HashedEntry implements StateEntry {
   declare readonly position: number;
   declare readonly low: number;
   declare readonly high: number;
-  /** Who has calculated the hashes; undefined when nobody has. */
+  /** The hasher that calculated the hashes; undefined when they are not calculated. */
   declare readonly hashedBy: MessageHash | undefined;
 
   /** `at` is the index of its MAP_RECORD in `fields`. */
@@ -62,7 +62,7 @@ export class StateHash implements MessageHash {
   #hashed: Uint8Array | undefined;
   /** Shows whether another map uses the same key, without revealing it, u32. */
   readonly keyId: number;
-  /** For the records of a message, which it hashes at once. */
+  /** The kernel that hashes all records of a message in one call. */
   readonly kernel: MapRecords;
   readonly #keyWords: Int32Array;
   readonly #fingerprint: Fingerprint;

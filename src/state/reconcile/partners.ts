@@ -1,12 +1,11 @@
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * Chooses the member for the next exchange. Choosing any member with equal chance spreads updates fastest.
- * Choosing near members more often reduces long-distance traffic (Demers et al. 1987, §3). There are two
- * forms. One is proportional to distance^-a, which suits places that are evenly spread along lines. The other
- * uses Q(d), the number of candidates within distance d. It suits any layout, and is what the authors used.
- * With a = 2 it reduced the traffic of their transatlantic link to a thirtieth, and reaching everybody took
- * less than twice as long.
+ * Chooses the member for the next exchange. Choosing any member with equal chance spreads updates fastest. Choosing
+ * near members more often reduces long-distance traffic (Demers et al. 1987, §3). There are two distributions. One is
+ * proportional to distance^-a, which suits sites that are evenly spread along lines. The other uses Q(d), the number of
+ * candidates within distance d. It suits any layout, and is what the authors used. With a = 2 it reduced the traffic of
+ * their transatlantic link to a thirtieth, and reaching everybody took less than twice as long.
  */
 export interface PartnerChoice {
   /**

@@ -97,11 +97,11 @@ export interface ApplyResult {
   /** Above one of the store's limits, or impossible (a clock too far ahead). */
   readonly refused: number;
   /**
-   * Indices of entries that have already ended here: the store covers the write (by max or ahead), but does not have
-   * its key any more. So its tombstone was deleted, here or where the coverage came from. These entries are refused,
-   * and the sender is asked to discard its copies. This makes it safe to delete tombstones.
+   * Indices of entries that are known here to be deleted or expired: the store covers the write (by max or ahead), but
+   * does not have its key any more. So its tombstone was deleted, here or where the coverage came from. These entries
+   * are refused, and the sender is asked to discard its copies. This makes it safe to delete tombstones.
    *
-   * It works only if coverage is true. So a store claims to cover only what it has accepted, what exchanges have
+   * This works only if coverage is accurate. So a store claims to cover only what it has accepted, what exchanges have
    * reported (covers), and what its own rules have removed (expired values, records of a dead owner).
    */
   readonly obsolete: readonly number[];
@@ -124,13 +124,14 @@ export interface ReconcileStore {
   /** The record in a slot that an index has returned. */
   read(slot: number): StateEntry;
   /**
-   * Accepts the newer ones of these entries, then applies the covers. Never throws for data from the network.
-   * All nodes must choose the same of two entries with one key, and consider everything that is in the
-   * fingerprint, even kind and value. Otherwise two nodes could keep different records for ever.
+   * Accepts the newer ones of these entries, then applies the covers. Never throws for data from the network. All nodes
+   * must pick the same winner of two entries with one key, and consider everything that is in the fingerprint, even
+   * kind and value. Otherwise two nodes could keep different records for ever.
    */
   apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult;
   /**
-   * Another member has seen the end of this write. Removes it if it is still the stored record of its key.
+   * Another member knows that this write was deleted or has expired. Removes it if it is still the stored record of its
+   * key.
    */
   discard(nowMs: number, write: WriteName): void;
 }
@@ -257,9 +258,9 @@ export interface Conversation {
   begin(nowMs: number): Uint8Array;
   receive(nowMs: number, message: Uint8Array): Turn;
   /**
-   * After a reply: a further message that is sent without waiting for an answer, or undefined. Call it until
-   * it returns undefined, but take your time: between two calls the event loop can run and the stream can
-   * drain. So a large transfer is limited by bandwidth, not by round trips.
+   * After a reply: a further message that is sent without waiting for an answer, or undefined. Call it until it returns
+   * undefined, but not necessarily in one turn: between two calls the event loop can run and the stream can drain. So a
+   * large transfer is limited by bandwidth, not by round trips.
    */
   next(nowMs: number): Uint8Array | undefined;
 }

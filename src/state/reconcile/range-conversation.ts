@@ -236,7 +236,7 @@ export class RangeConversation implements Conversation {
     }
   }
 
-  /** Splits the root into so many children that a few steps lead to lists. */
+  /** Splits the root into enough children that a few more steps lead to lists. */
   #open(draft: RangeDraft): void {
     const { openBits, splitBits, leafItems } = this.#plan;
     const { size } = this.#store.index;
@@ -330,8 +330,8 @@ export class RangeConversation implements Conversation {
   }
 
   /**
-   * Adds a record to the message, or its id to `left` for the next one. A record that is larger than a
-   * message comes first in its own.
+   * Adds a record to the message, or its id to `left` for the next one. A record that exceeds the budget is sent as the
+   * first record of a message.
    */
   #put(draft: RangeDraft, slot: number, low: number, high: number, left: number[]): void {
     const fits = !this.#isFull && draft.entries < ENTRIES_MAX;

@@ -68,7 +68,7 @@ export class RecentList {
     return this.#present[slot >>> PAGE_BITS]?.[slot & PAGE_MASK] ?? 0;
   }
 
-  /** Drops empty places, in a larger array when there are few. */
+  /** Removes the empty places. Moves to a larger array when there are too few of them. */
   #compact(): void {
     const slots = this.#slots;
     const stamps = this.#stamps;

@@ -59,9 +59,9 @@ export interface ScuttlebuttOptions extends ConversationOptions {
  * What does not fit into a message follows in the next one. If the conversation ends early, the next digest
  * shows what has arrived, and the rest is sent then.
  *
- * Some writes are covered but no longer exist, because they were replaced. They are reported only at the end,
- * after everything that could have replaced them was sent. Otherwise the receiver could refuse an old record
- * from another member, because it believes to have seen its end.
+ * Some writes are covered but no longer exist, because they were replaced. They are reported only at the end, after
+ * everything that could have replaced them was sent. Otherwise the receiver could refuse an old record from another
+ * member, because it believes that it has seen the record's deletion.
  *
  * Writers with the most records come first (scuttle-depth, the order with the lowest staleness in the paper's
  * figures). Two things differ from the paper: budgets are in bytes, and digests contain the runs that rumors

@@ -2,7 +2,10 @@ import type { StateHash } from './hashes.ts';
 import type { RangeSum, WriterLogView, WriterVersion } from './port.ts';
 import { SequenceList } from './sequence-list.ts';
 
-/** Maximum number of covered runs above a gap. Further ones are forgotten, which only causes a repetition. */
+/**
+ * Maximum number of covered runs above a gap. Further runs are forgotten, which only causes their records to be sent
+ * again.
+ */
 const AHEAD_MAX = 256;
 
 /**
@@ -11,8 +14,8 @@ const AHEAD_MAX = 256;
 const WRITERS_MAX = 65_536;
 
 /**
- * With so many runs a writer has too many gaps for a digest. Below AHEAD_MAX, and below the limit of a
- * digest.
+ * With this many runs, a writer has too many gaps for a digest. The value is below AHEAD_MAX and below a digest's limit
+ * of runs.
  */
 export const GAPS_MAX = 200;
 
@@ -115,7 +118,7 @@ export class WriterLog implements WriterLogView {
     return this.#find(writer)?.get(sequence) ?? -1;
   }
 
-  /** Adds a stored record. This does not change coverage. Returns the one copy of the name that is kept. */
+  /** Adds a stored record. This does not change coverage. Returns the interned name of the writer. */
   add(name: string, sequence: number, slot: number): string {
     const writer = this.#writer(name);
     writer.set(sequence, slot);
@@ -123,8 +126,8 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Removes a record that was deleted or replaced. Returns false when it is not here. Another record may have taken its
-   * name: a member that is malicious or has lost its state uses one name twice.
+   * Removes a record that was deleted or replaced. Returns false when it is not here. Another record may have the same
+   * writer and sequence, because a member that is malicious or has lost its state can reuse them.
    */
   remove(writer: string, sequence: number, slot: number): boolean {
     const list = this.#find(writer);
@@ -198,7 +201,7 @@ export class WriterLog implements WriterLogView {
     return true;
   }
 
-  /** A record is looked up several times in a row, and a writer's records come together. */
+  /** Caches the last writer: a record is looked up several times in a row, and a writer's records arrive together. */
   #find(name: string): Writer | undefined {
     if (name !== this.#lastName) {
       this.#lastName = name;

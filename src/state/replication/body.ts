@@ -39,7 +39,7 @@ export const BODY = {
   relayed: 10,
 } as const;
 
-/** In place of such a byte: rumors that every member gets once. They travel as NOTE.records. */
+/** A pseudo BODY value for rumors that every member gets once. They travel as NOTE.records. */
 export const RECORDS = 0xff;
 
 /**
@@ -52,7 +52,7 @@ export function unknownMap(message: Uint8Array): Uint8Array | undefined {
 
 export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
 
-/** True for a message that the first versions would count as unreadable. */
+/** True for a kind of message that the earliest releases would count as unreadable. */
 export function isLaterKind(kind: number): boolean {
   return kind > BODY.unknown;
 }

@@ -40,7 +40,7 @@ export interface ClusterClockPort {
 /** A member's clocks, as differences to our monotonic clock. */
 interface Ballot {
   readonly name: string;
-  /** Of its machine, and the one that it uses. */
+  /** The clock of the member's machine, and the time that the member uses. */
   readonly machineMs: number;
   readonly usedMs: number;
   /** Since when it has used this time, on our monotonic clock. */
@@ -64,7 +64,7 @@ export class ClusterClock {
   readonly #peers = new Set<string>();
   /** Live members that have answered a request, so their version has this protocol. */
   readonly #answered = new Set<string>();
-  /** The machine's clock minus the monotonic one, at the last reading. */
+  /** The machine's clock minus the monotonic clock, at the last reading. */
   #machineMs: number;
   /** What is added to the machine's clock. */
   #correctionMs = 0;
@@ -72,7 +72,7 @@ export class ClusterClock {
   /** The machine's clock has jumped since the last vote. */
   #hasJumped = false;
   #isConfirmed = false;
-  /** We have followed a jump because nobody answered. */
+  /** True when we have accepted a jump of the machine's clock because no member answered. */
   #hasFollowed = false;
   #vote: Vote | undefined;
   #votedMs = Number.NEGATIVE_INFINITY;
@@ -132,7 +132,7 @@ export class ClusterClock {
     return isChecked;
   }
 
-  /** True when all members are known to run this protocol. Asks some of the others. */
+  /** True when all members are known to run this protocol. Sends a request to some of those that have not answered. */
   haveAllAnswered(nowMs: number): boolean {
     const missing = [...this.#peers].filter((name) => !this.#answered.has(name));
     for (const name of missing.slice(0, ROLL_CALL_MAX)) this.#ask(nowMs, name);

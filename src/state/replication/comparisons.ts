@@ -3,7 +3,7 @@ import { type ExchangeReport, NO_MAP } from './exchanges.ts';
 
 /** Number of members to compare with. One is not enough, because it may have started, or be leaving, too. */
 export const MEMBERS = 3;
-/** When an exchange makes no progress for this long, ms, another member is asked beside it. */
+/** When an exchange makes no progress for this long, ms, another member is asked in parallel. */
 export const STALLED_MS = 1000;
 /** A member is asked again this long after an exchange has failed, ms. */
 export const RETRY_MS = 200;
@@ -37,7 +37,7 @@ export class Comparisons {
     return this.#running.has(peer) && nowMs - this.#port.activeMs(peer) >= STALLED_MS;
   }
 
-  /** Begins exchanges with random ones of these members, until `count` of them have one that makes progress. */
+  /** Begins exchanges with randomly chosen `peers`, until `count` of them have an exchange that makes progress. */
   ask(nowMs: number, peers: readonly string[], count: number): void {
     const isFree = (peer: string): boolean =>
       !this.#running.has(peer) && nowMs - (this.#failedMs.get(peer) ?? Number.NEGATIVE_INFINITY) >= RETRY_MS;

@@ -18,9 +18,9 @@ interface Request {
 }
 
 /**
- * Passes the graves of a map from member to member. Tombstones are collected, so a member that started or was
- * away after a deletion has no other proof of it, and would accept the key from an old snapshot. With this
- * the proof outlives every member that took part in the deletion.
+ * Passes the deletion history of a map (PurgedTombstones) from member to member. Tombstones are collected, so a member
+ * that started or was away after a deletion has no other proof of it, and would accept the key from an old snapshot.
+ * This way the proof outlives every member that took part in the deletion.
  */
 export class DeletionHistory {
   readonly #store: MapStore;
@@ -52,8 +52,8 @@ export class DeletionHistory {
   }
 
   /**
-   * We have compared the map with a member, so we cover the writes that its graves are about. `isOlder`: its copy has
-   * existed for longer than ours.
+   * We have compared the map with a member, so we cover the writes that its deletion history refers to. `isOlder`: its
+   * copy has existed for longer than ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =
@@ -78,7 +78,7 @@ export class DeletionHistory {
     }
   }
 
-  /** The answer to a member's request. It has no graves when the member has the same. */
+  /** The answer to a member's request. It omits the history when the member's checksum equals ours. */
   answer(nowMs: number, request: Uint8Array): Uint8Array {
     const { index } = this.#store;
     const { purged } = this.#store.tombstones;
@@ -95,7 +95,7 @@ export class DeletionHistory {
     const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];
     if (!input.isComplete()) return false;
     const { tombstones, index, limitMs } = this.#store;
-    // With another secret, the places are those of other keys.
+    // With a different secret, the member's buckets stand for different keys, so its history is ignored.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
     tombstones.purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
     this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);

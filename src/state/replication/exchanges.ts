@@ -21,8 +21,8 @@ const SILENCE_MS = 15_000;
 const FINISHED_MAX = 64;
 
 /**
- * First byte of a message's head. `last`: the sender expects no answer. `over`: the exchange has ended, which is said
- * in case the other side still waits for an answer.
+ * First byte of a message's head. `last`: the sender expects no answer. `over`: the exchange has ended. It is sent in
+ * case the other side still waits for an answer.
  */
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
 /** The upper three bits of that byte are the number of a packet. */

@@ -15,8 +15,9 @@ export interface HandoverRequest {
 }
 
 /**
- * Gives a map to other members before this one leaves. It cannot know whether its copy is the last complete one: the
- * others may have just started. So it compares the map with up to three, which costs a few packets if they have it.
+ * Gives a map to other members before this one leaves. This member cannot know whether its replica is the last complete
+ * one, because the others may have just started. So it compares the map with up to three members, which costs only a
+ * few packets if they are up to date.
  */
 export class Handover {
   /** When advance() is due, unless a message comes first. */
@@ -46,7 +47,7 @@ export class Handover {
     const missing = (nearest.length >= MEMBERS ? nearest : names).filter((peer) => !complete.has(peer));
     const isTaken = complete.size > 0;
     const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.hasCompany()));
-    // The full time is spent only on a member that has the map, and on which its survival depends.
+    // Wait the full idle time only while nobody has taken the map, and there is a member that could take it.
     const idleMs = Math.min(this.#request.idleMs, isTaken || missing.length === 0 ? STALLED_MS : HANDOVER_MS_MAX);
     const endMs = Math.min(this.#progressMs + idleMs, this.#beganMs + HANDOVER_MS_MAX);
     if (isOver || nowMs >= endMs) {
@@ -65,8 +66,8 @@ export class Handover {
 }
 
 /**
- * Follows an exchange that has sent records with a second one. We may know that the first is complete before the other
- * side does, which would take our leave for the loss of the rest.
+ * After an exchange that has sent records, runs a second one as confirmation. We may see the first complete before the
+ * other side does. If we left then, the other side would conclude that the rest of the transfer was lost.
  */
 function confirmed(exchange: ComparisonsPort['exchange']): ComparisonsPort['exchange'] {
   return (nowMs, peer, report) =>

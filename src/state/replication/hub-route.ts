@@ -8,9 +8,10 @@ const BUSY_WRITERS = 12;
 const OVERDUE_INTERVALS = 2;
 
 /**
- * Below the size at which slices begin, each writer sends its records to every member: n² packets when all write. While
- * many do, they send them to one member instead, the hub, which sends them to all in full packets. The hub is the first
- * member by name, and its program may be blocked. So a writer waits for its own record to come back.
+ * In a cluster that is too small for slices, each writer sends its records to every member: n² packets when all write.
+ * While many members write, they send their records to one member instead, the hub, which forwards them to all in full
+ * packets. The hub is the first member by name, and its program may be blocked. So a writer waits for its own record to
+ * come back.
  */
 export class HubRoute {
   readonly #node: string;

@@ -120,7 +120,7 @@ export class InitialSync {
     return undefined;
   }
 
-  /** True for a time before our copy, and all that it was compared with, existed. */
+  /** True for a time before our replica, and every replica that it was compared with, existed. */
   #isBefore(nowMs: number, timeMs: number | undefined): boolean {
     return timeMs !== undefined && timeMs < this.#port.wallMs() - this.#port.ageMs(nowMs);
   }

@@ -19,7 +19,7 @@ export class LargeRecords {
     this.#store = store;
   }
 
-  /** The request for those that we lack; undefined when there are none. */
+  /** The request for the named records that we lack; undefined when there are none. */
   request(nowMs: number, names: readonly RecordName[]): Uint8Array | undefined {
     const { log } = this.#store.table;
     const wanted = names.filter(

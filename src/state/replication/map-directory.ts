@@ -8,8 +8,8 @@ import { recordKey, SPACE } from '../store/record.ts';
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
 export const DIRECTORY = 'hearsay.maps';
 /**
- * Its gossip interval is the registry's, so that their first records share a packet. It has next to no tombstones, and
- * costs an idle member no packet where the ring repairs it.
+ * The directory has the registry's gossip interval, so that the first records of both share a packet. It has almost no
+ * tombstones, and costs an idle member no packets where the ring repairs it.
  */
 export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
   ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),

@@ -34,7 +34,7 @@ export class OwnerExpiry {
   readonly #ttlMs: number;
   readonly #port: OwnerExpiryPort;
   readonly #absent = new Map<string, Absence>();
-  /** Absent owners whose time is neither exact nor over. */
+  /** Absent owners whose time of departure is not exact, and whose records have not expired yet. */
   readonly #unsure = new Set<string>();
 
   constructor(store: MapStore, ttlMs: number, port: OwnerExpiryPort) {
@@ -79,7 +79,7 @@ export class OwnerExpiry {
     }
   }
 
-  /** Asks when owners have ended; undefined when we know that of all. */
+  /** The request for the times at which owners ended; undefined when we know all of these times. */
   request(): Uint8Array | undefined {
     if (this.#unsure.size === 0) return undefined;
     const names = [...this.#unsure].slice(0, NAMES_MAX);
@@ -120,7 +120,7 @@ export class OwnerExpiry {
   }
 
   /**
-   * A live member that has the map looks after its namespace itself. One that has closed the map keeps its records,
+   * A live member that has the map maintains its namespace itself. A member that has closed the map keeps its records,
    * but not those of an earlier process under its name.
    */
   #isLiving(owner: string, absence: Absence | undefined): boolean {

@@ -5,7 +5,7 @@ import { MESSAGE_BYTES_MAX } from '../reconcile/codec.ts';
 const PACKED = 0;
 /** A shorter message is not worth the 50 us. */
 const PACKED_FROM_BYTES = 512;
-/** Brotli's own numbers. To read them from node:zlib would load it in programs without maps. */
+/** Brotli's parameter ids. Reading them from node:zlib would load that module in programs without maps. */
 const BROTLI_PARAM_QUALITY = 1;
 const BROTLI_PARAM_LGWIN = 2;
 
@@ -34,7 +34,7 @@ export function unpackMessage(bytes: Uint8Array): Uint8Array | undefined {
     const { buffer, byteOffset, length } = brotliDecompressSync(bytes.subarray(1), {
       maxOutputLength: MESSAGE_BYTES_MAX,
     });
-    // A Buffer would share its memory where a Uint8Array copies.
+    // Return a plain Uint8Array: slice() of a Buffer would share memory instead of copying.
     return new Uint8Array(buffer, byteOffset, length);
   } catch {
     return undefined;

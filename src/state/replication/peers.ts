@@ -12,7 +12,7 @@ export interface Peer {
   readonly goneSinceMs: number;
   /** It reads packed messages. */
   readonly unpacks?: boolean;
-  /** It and we need each record only once, and are on the same ring. */
+  /** The member and we are on the same ring, which repairs missed records, so each record is sent only once. */
   readonly isRepaired?: boolean;
   /** It announces which maps it has, and tells when owners have ended. */
   readonly announces?: boolean;
@@ -63,8 +63,8 @@ export class PeerTracker {
   }
 
   /**
-   * The event can be older than a read of the table, so it is not believed that a member has no maps. Returns false
-   * when it does not concern maps.
+   * Notes a member event. It may be older than our last read of the table, so when it says that a member has no maps,
+   * the table is read again. Returns false when the event does not concern maps.
    */
   note(member: MemberLike): boolean {
     const { name } = member;
@@ -106,8 +106,8 @@ export class PeerTracker {
       this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
-    // No event says that a member is forgotten. Checking one more than may be added keeps their number
-    // bounded.
+    // No event reports that a member was removed from the table, so some gone peers are rechecked here. Checking one
+    // more than this call may add keeps their number bounded.
     let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;

@@ -14,21 +14,21 @@ export type Announced = (peer: Peer) => number | undefined;
  * message about the map may be faster than its sender's announcement.
  *
  * Releases up to 0.3.0 announce only that they have some map. Such a member is presumed to have this one, unless it
- * refuses a message about it. So is a new member until its first announcement arrives.
+ * refuses a message about it. The same holds for a new member until its first announcement arrives.
  */
 export class ReplicaPeers {
-  /** Those of our zone, and those without one. */
+  /** The peers in our zone, and those without a zone. */
   readonly near = new PeerSet();
-  /** The other zones that have any. */
+  /** The peers in other zones, by zone. */
   readonly remoteZones = new Map<string, PeerSet>();
   readonly #peers: ReadonlyMap<string, Peer>;
   readonly #isLocal: boolean;
   readonly #announced: Announced;
-  /** Members that have sent a message about the map since their last announcement, which lacks it. */
+  /** Members that have sent a message about the map, although their last announcement does not list it. */
   readonly #shown = new Set<string>();
   /** Members without an announcement that have refused a message, the earliest first. */
   readonly #refusedUntil = new Map<string, number>();
-  /** The near ones that depend on gossip. */
+  /** The near peers that depend on gossip. */
   readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 
@@ -51,7 +51,7 @@ export class ReplicaPeers {
     return this.#names;
   }
 
-  /** Those of our zone, or all when it has none. */
+  /** The peers in our zone, or all peers when our zone has none. */
   get nearest(): readonly string[] {
     return this.near.size > 0 ? this.near.names : this.names;
   }
@@ -73,7 +73,7 @@ export class ReplicaPeers {
     return next;
   }
 
-  /** The one that opened the map first, as far as we know. */
+  /** The peer that opened the map first, as far as we know. */
   oldest(): { readonly name: string; readonly openedMs: number } | undefined {
     let oldest: { name: string; openedMs: number } | undefined;
     for (const name of this.names) {
@@ -84,7 +84,7 @@ export class ReplicaPeers {
     return oldest;
   }
 
-  /** The live members with other maps only: those of our zone, or all when none of it has this map. */
+  /** The live members that have only other maps. Limited to our zone, unless no member of our zone has this map. */
   others(): string[] {
     const isNear = this.near.size > 0;
     return [...this.#peers.keys()].filter(
@@ -114,7 +114,10 @@ export class ReplicaPeers {
     return this.#isLocal && this.isRemote(name);
   }
 
-  /** A peer or its announcement has changed. It was `before`. Returns true when it shared the map then. */
+  /**
+   * Call this when a peer or its announcement has changed. `before` is the peer's previous state. Returns true when the
+   * peer shared the map before the change.
+   */
   update(name: string, before: Peer | undefined): boolean {
     const peer = this.#peers.get(name);
     const isSameProcess = before?.isLive === true && peer?.isLive === true && peer.startedMs === before.startedMs;
@@ -138,8 +141,8 @@ export class ReplicaPeers {
   }
 
   /**
-   * A member has said that it does not have the map. That may be older than its announcement, and never overrides it.
-   * Returns true when it no longer counts as a replica peer.
+   * A member has said that it does not have the map. This refusal may be older than its announcement, and never
+   * overrides it. Returns true when it no longer counts as a replica peer.
    */
   noteRefusal(nowMs: number, name: string): boolean {
     const peer = this.#peers.get(name);

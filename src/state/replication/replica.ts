@@ -64,7 +64,7 @@ export type Send = (
   isDense: boolean,
 ) => void;
 
-/** All replicas of a thread use it, each during one call. */
+/** A scratch object that all replicas of a thread share. It is valid only during one call. */
 const sum = { count: 0, low: 0, high: 0 };
 
 /**
@@ -96,7 +96,7 @@ export class Replica {
   #renewedMs: number;
   /** The next member on the ring that has the map, if our direct successor does not have it. */
   #next: string | undefined;
-  /** When the next exchange is due, and when it would be without a reason. */
+  /** When the next exchange is due, and when the next routine exchange would be. */
   #exchangeAtMs: number;
   #routineAtMs = Number.POSITIVE_INFINITY;
   #collectAtMs: number;
@@ -196,7 +196,7 @@ export class Replica {
     if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
   }
 
-  /** Peers of the node have changed. One whose announcement has changed is given as its own `before`. */
+  /** Peers of the node have changed. A peer of which only the announcement has changed is given as its own `before`. */
   notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
     const replicaPeers = this.#replicaPeers;
     const hadNobody = replicaPeers.size === 0;
@@ -246,8 +246,8 @@ export class Replica {
   }
 
   /**
-   * Defers the messages of other members until release(). While a snapshot is being read, we would end the records of
-   * our previous process that they send.
+   * Defers the messages of other members until release(). Otherwise, while a snapshot is being read, we would delete
+   * the records of our previous process when other members send them.
    */
   hold(): void {
     this.#holds++;
@@ -389,7 +389,10 @@ export class Replica {
     this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
   }
 
-  /** Gives the map to other members before this one leaves. Owned records end with their owners, and need none. */
+  /**
+   * Gives the map to other members before this one leaves. Owned records expire with their owners, so they need no
+   * handover.
+   */
   handOver(nowMs: number, request: HandoverRequest): void {
     if (this.store.capacity.sharedRecords === 0) request.done(true);
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
@@ -515,7 +518,10 @@ export class Replica {
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
 
-  /** A member without an equal sum lacks tombstones, or is of an older release and lacks the map. */
+  /**
+   * A member whose tombstone sum is missing or different lacks tombstones, or runs an older release and lacks the map.
+   * So compare with one of these members.
+   */
   #askMissing(nowMs: number): void {
     const { missing } = this.#collector;
     if (missing.length === 0) return;

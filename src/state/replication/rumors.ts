@@ -17,7 +17,7 @@ const NAMES_MAX = 1024;
 interface Hot {
   readonly slot: number;
   readonly sequence: number;
-  /** Transmissions that are left, and how many of them a burst cancels. */
+  /** The remaining transmissions, and how many of them are dropped in a burst. */
   left: number;
   spare: number;
 }
@@ -81,8 +81,8 @@ export class RecordRumors {
   }
 
   /**
-   * Makes up to `most` packets for each of these members, first of the records with most transmissions left.
-   * A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
+   * Makes up to `most` packets for each of these members, beginning with the records that have the most transmissions
+   * left. A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
    */
   pack(
     capacity: number,
@@ -122,7 +122,7 @@ export function isSentByName(entry: StateEntry, capacity: number): boolean {
   return entryBytesMax(entry) + entry.writer.length > capacity * LARGE_SHARE;
 }
 
-/** All drafts of a thread use these, each during one call. */
+/** Scratch buffers that all drafts of a thread share. They are valid only during one call. */
 const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
 
 /** One packet of rumors. */

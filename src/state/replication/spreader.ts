@@ -9,9 +9,11 @@ import { isSentByName, RecordRumors } from './rumors.ts';
 
 /** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
-/** Up to this many members get records from their origin, and more from the slice leaders. */
+/**
+ * Up to this many members get records directly from their origin. A larger cluster gets them through the slice leaders.
+ */
 const DIRECT_MAX = 32;
-/** As a receiver: our engine, which sends to the slice leaders. */
+/** A pseudo receiver: our own engine, which sends to the slice leaders. */
 const SLICES = [''];
 /**
  * How often a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
@@ -20,15 +22,15 @@ const SLICES = [''];
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
- * With more waiting records than this, those of others are passed on only so many times. That misses about
- * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost. That
- * takes up to 1.5 s.
+ * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. That
+ * misses about e^-3, or 5 %, of the members. For so many records, an exchange is cheaper than further copies. The
+ * repair takes up to 1.5 s.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /** How often a new record is sent to each other zone, to another member each time. */
 const REMOTE_COPIES = 2;
-/** Until these copies have spread, ms. */
+/** The time that these copies need to spread, ms. */
 const REMOTE_MS = 600;
 
 export interface SpreaderOptions {
@@ -91,7 +93,8 @@ export class Spreader {
     this.#options = options;
     this.#prng = prng;
     this.#port = port;
-    // Members drop the messages of one that has only just joined. Nodes that start together do not send together.
+    // Delay the first send, because members drop the messages of a member that has only just joined. The jitter keeps
+    // nodes that start together from sending together.
     this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
     this.#gossipMs = this.#onceMs;
     this.#once = new RecordRumors(store);
@@ -153,8 +156,7 @@ export class Spreader {
     for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
     for (const zone of remoteZones.keys()) {
       if (this.#remoteZones.has(zone)) continue;
-      // Without a member that has the map, the zone could not get this node's own records when they were
-      // written.
+      // This zone had no member with the map when our own records were written, so send them now.
       const rumors = new RecordRumors(this.#store);
       for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);
@@ -204,7 +206,10 @@ export class Spreader {
     );
   }
 
-  /** No ring joins the zones. So one member of a writer's zone checks that the others have got its record. */
+  /**
+   * The ring does not repair across zones. So one member of the writer's zone checks that the other zones have the
+   * record.
+   */
   #planComparison(writer: string): void {
     const { near, remoteZones } = this.#peers;
     if (this.#compareMs !== Number.POSITIVE_INFINITY || remoteZones.size === 0 || this.#peers.isRemote(writer)) return;

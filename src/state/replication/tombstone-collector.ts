@@ -48,8 +48,9 @@ interface Horizon {
  * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
  * node learns from the others that its old records have ended.
  *
- * A failed member may be behind a partition, so tombstones wait a while for it. Without them it learns only
- * that its own version of a key has ended, and may show a later deleted version until that is ended too.
+ * A failed member may be behind a partition, so tombstones wait a while for it. Without the tombstones, that member
+ * learns only that its own version of a key was deleted. It may then show a later version that was also deleted, until
+ * it learns of that deletion too.
  *
  * No tombstone waits longer than that grace period, for whatever reason. Sums may never match: while deleted keys are
  * constantly written again, with clocks far apart, or with an older release. The map stays bounded all the same.
@@ -98,7 +99,7 @@ export class TombstoneCollector {
     const graceMs = GRACE_INTERVALS * intervalMs;
     if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
     for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
-    // Without our sum no other member collects either.
+    // Publish nothing. Without our sum, no other member collects its tombstones either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);

@@ -9,15 +9,15 @@ import { type RecordKey, SPACE } from './record.ts';
 export const REPLICA_SHARE = 2;
 /** Overwriting may take a full map up to this share of `totalBytes`. It leaves room for concurrent overwrites. */
 const OVERWRITE_SHARE = 1.5;
-/** Tombstones have room of their own: as many as `records`, and this share of `totalBytes`. */
+/** Tombstones have a separate budget: as many as `records`, and this share of `totalBytes`. */
 const TOMBSTONE_BYTES_SHARE = 0.25;
-/** Their least room, so that a small map keeps them until all members have them. */
+/** The minimum budget for tombstones, so that a small map keeps them until all members have them. */
 const TOMBSTONES_MIN = 10_000;
 const TOMBSTONE_BYTES_MIN = 4 << 20;
-/** Most horizons, of which each member has one. */
+/** The maximum number of horizon records. Each member has one. */
 const HORIZONS_MAX = 65_536;
 
-/** Counts a map's records against its limits. Only values count: bookkeeping never takes their room. */
+/** Counts a map's records against its limits. Only values count, so bookkeeping records never displace them. */
 export class Capacity {
   readonly #limits: MapLimits;
   /** Values by the id of their owner's group. */
@@ -78,7 +78,7 @@ export class Capacity {
     checkCapacity(this.#limits, this.#sizeWith(key, bytes));
   }
 
-  /** Throws ERR_MAP_LIMIT unless this node may replace a value by one that is so much longer. */
+  /** Throws ERR_MAP_LIMIT unless this node may replace a value by one that is `bytes` longer. */
   checkGrowth(bytes: number): void {
     const totalBytes = this.#valueBytes + bytes;
     if (bytes > 0 && totalBytes > OVERWRITE_SHARE * this.#limits.totalBytes)

@@ -33,11 +33,11 @@ interface Fold extends Sums {
  */
 export class CounterFolds {
   readonly #store: OwnRecords;
-  /** How long parts are kept apart, ms. */
+  /** How long the parts of a counter are kept before they may be folded, ms. */
   readonly keptMs: number;
   /** The fold that counts, by the counter's name as latin1. */
   readonly #folds = new Map<string, Fold>();
-  /** The key of the part that we add to, likewise. */
+  /** The key of the part that we add to, also by the counter's name. */
   readonly #ownKeys = new Map<string, Uint8Array>();
 
   constructor(store: OwnRecords, retentionMs: number) {

@@ -268,7 +268,7 @@ export class MapStore implements ReconcileStore {
         this.#noteConflict(held, entry, key);
         return this.#cover(entry);
       }
-      // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
+      // The held record comes from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
       if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
@@ -326,7 +326,7 @@ export class MapStore implements ReconcileStore {
     }
     const limitMs = this.#limitMs(wallMs);
     if (!isAhead(entry, limitMs)) return true;
-    // If a value was ended too early, not its writer did that.
+    // Report only a stamp that is ahead. A value that expired too early is not the fault of its writer's clock.
     if (timeMs > limitMs) clockRefused?.(nodeOf(writer), timeMs - wallMs);
     return false;
   }
@@ -370,13 +370,13 @@ export class MapStore implements ReconcileStore {
     this.#sets.remove(slot, key, entry);
   }
 
-  /** Another member has seen the end of this write. */
+  /** Removes a write that another member knows to be deleted or expired. */
   discard(_nowMs: number, { key, writer, sequence }: WriteName): void {
     const slot = this.table.find(key);
     if (slot < 0) return;
     const held = this.read(slot);
     if (held.writer !== writer || held.sequence !== sequence) return;
-    // Nobody else can have seen the end of a record that only we may write.
+    // No other member can know of a deletion of a live record that only we may write, so we write it again.
     if (this.valueAt(slot) && this.#isOursAlone(parseKey(key) as RecordKey)) {
       this.#defend({ ...held, key: key.slice() }, slot);
       return;
@@ -425,7 +425,7 @@ export class MapStore implements ReconcileStore {
     const isEnd = hasEnded(entry, wallMs);
     if (isEnd !== this.#isValue(slot)) return;
     if (isEnd) this.stats.expired++;
-    // Otherwise there would be tombstones for tombstones for ever.
+    // A horizon leaves no tombstone. Otherwise collecting tombstones would create new ones for ever.
     if (key.space === SPACE.horizon) {
       this.#drop(slot);
       return;

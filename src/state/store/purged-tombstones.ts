@@ -1,15 +1,15 @@
 import { mixBits } from '../../util/hash.ts';
 import type { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 
-/** Number of places for keys, as a power of two. */
+/** The number of buckets ("places") for keys, as a power of two. */
 const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
 
 /**
  * Remembers when keys were deleted whose tombstones no longer exist. This is our proof when we notify a member that its
- * write has ended. Without proof, a malicious member that misreports what others have seen could make us delete their
- * records. To keep it small, all keys with the same place in a hash table share one number. That is enough, because it
- * is only asked about writes that this node covers.
+ * write was deleted. Without proof, a malicious member that misreports what others have seen could make us delete their
+ * records. To keep it small, all keys in the same hash bucket share one time. That is enough, because the table is
+ * queried only for writes that this node covers.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);
@@ -29,7 +29,7 @@ export class PurgedTombstones {
     return timeMs <= (this.#deletedMs[position >>> (32 - PLACE_BITS)] ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** Equal for equal graves, u32. */
+  /** A u32 that is equal for equal deletion histories. */
   get checksum(): number {
     let sum = 0;
     for (const [place, timeMs] of this) sum = mixBits(mixBits(sum ^ place) ^ timeMs);
@@ -42,7 +42,7 @@ export class PurgedTombstones {
     for (const place of Uint16Array.from(this.#places).sort()) yield [place, deletedMs[place] as number];
   }
 
-  /** Adds the graves of a snapshot or of another member. Invalid places are ignored. */
+  /** Adds the deletion history of a snapshot or of another member. Invalid places are ignored. */
   restore(purged: Iterable<readonly [place: number, timeMs: number]>): void {
     for (const [place, timeMs] of purged) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
   }

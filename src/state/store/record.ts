@@ -93,7 +93,7 @@ export function writerOf(node: string, generation: number, isOwn: boolean): stri
   return `${node}#${generation.toString(36)}${isOwn ? '!' : ''}`;
 }
 
-/** The last call of nodeOf(). Each rule that a record passes asks again. */
+/** Caches the last call of nodeOf(), because each rule that checks a record calls it again. */
 const last = { writer: '', node: '' };
 
 /** The node of a writer. */

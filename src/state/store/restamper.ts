@@ -7,8 +7,8 @@ import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } fr
 import { KIND } from './record-table.ts';
 
 /**
- * How long we leave it to its writer to restamp a record, ms. Meanwhile we get its latest version: an earlier
- * one with a new stamp would undo that.
+ * How long we wait for a record's writer to restamp it before we do, ms. Meanwhile its latest version can reach us.
+ * Restamping an earlier version would overwrite that one.
  */
 const WRITER_FIRST_MS = 10_000;
 
@@ -27,7 +27,10 @@ export class Restamper {
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
   #hasRestoredAhead = false;
-  /** By slot, the oldest first: what defend() has put off. Other members may not send it again. */
+  /**
+   * The entries that defend() has deferred, by slot, the oldest first. They are kept because other members may not send
+   * them again.
+   */
   readonly #deferred = new Map<number, { readonly entry: StateEntry; readonly dueMs: number }>();
 
   constructor(store: OwnRecords, writers: OwnWriters) {
@@ -105,7 +108,7 @@ export class Restamper {
     return true;
   }
 
-  /** Decides the cases that their writers have not. */
+  /** Applies the deferred entries for which the writer has not restamped the held record in time. */
   tick(nowMs: number): void {
     for (const [slot, { entry, dueMs }] of this.#deferred) {
       if (nowMs < dueMs) return;

@@ -74,10 +74,10 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
+  // Written after the records, because a tombstone that was collected in the meantime is in neither of the other parts.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
-  // The first readers of this format do not know the frame, so it is left out when it has only its count.
+  // Early readers of this format do not know this frame, so it is omitted when it is empty.
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }

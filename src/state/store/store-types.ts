@@ -48,9 +48,7 @@ export interface StoreOptions {
   readonly driftMaxMs: number;
   /** Maximum number of dormant tombstones. */
   readonly dormantMax: number;
-  /**
-   * How long a member may be away, ms: the parts of counters are kept apart for so long. Default for ever.
-   */
+  /** How long a member may be away, ms: the parts of counters are not folded for this long. Default for ever. */
   readonly retentionMs?: number;
   /** Called in the middle of an operation, like `conflicted`, so it must not use the store for writing. */
   readonly changed?: (change: StoreChange) => void;

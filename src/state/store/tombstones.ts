@@ -8,7 +8,7 @@ import { expiryOf, SPACE } from './record.ts';
 import type { RecordTable } from './record-table.ts';
 import type { StoreStats } from './store-types.ts';
 
-/** The share of the tombstones that is collected when they have outgrown their room. */
+/** The share of the tombstones that is collected when they exceed their budget. */
 const EVICTED_SHARE = 0.1;
 
 interface TombstoneStore {
@@ -48,14 +48,14 @@ export class Tombstones {
     return this.#ended.size;
   }
 
-  /** The sum of all that have ended by `untilMs`. */
+  /** The sum of all tombstones whose deletion or expiry is not later than `untilMs`. */
   sum(untilMs: number): RangeSum {
     const sum = { count: 0, low: 0, high: 0 };
     for (const [slot, endMs] of this.#ended) if (endMs <= untilMs) this.#store.table.addTo(sum, slot);
     return sum;
   }
 
-  /** Collects all that have ended by `untilMs`. */
+  /** Collects all tombstones whose deletion or expiry is not later than `untilMs`. */
   collectUntil(untilMs: number): void {
     for (const [slot, endMs] of this.#ended) {
       if (endMs > untilMs) continue;
@@ -65,8 +65,8 @@ export class Tombstones {
   }
 
   /**
-   * Collects the oldest early when they have outgrown their room. A member that lacks one learns from an exchange that
-   * its value has ended.
+   * Collects the oldest tombstones early when they exceed their budget. A member that lacks such a tombstone learns of
+   * the deletion from an exchange.
    */
   bound(): void {
     const { capacity, stats } = this.#store;
