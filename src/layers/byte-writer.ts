@@ -41,7 +41,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes behind their length, u16: what ByteReader.text() reads. */
+  /** Writes bytes with a u16 length prefix, as ByteReader.text() reads them. */
   text(utf8: Uint8Array): this {
     return this.u16(utf8.length).bytes(utf8);
   }

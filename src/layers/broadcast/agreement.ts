@@ -8,7 +8,8 @@ import { membersOf, type Tally } from './tally.ts';
 const DIGEST_AGE_MS = 1000;
 
 /**
- * A member's answer to "which members do you see?": the same text for the same list, and whether it is new.
+ * A member's answer to "which members do you see?". Equal member lists give equal texts, and " new" is appended when
+ * the list has changed recently.
  */
 export function ownList(nowMs: number, view: LayerView): Uint8Array {
   const isNew = nowMs - view.membersChangedMs < view.newsMs + DIGEST_AGE_MS;

@@ -2,9 +2,9 @@ import { BoundedMap } from '../../util/bounded-map.ts';
 import { allocUnsafe, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { PART_BYTES, type Part, partCount } from './part.ts';
 
-/** Unfinished messages of a member, together. */
+/** The maximum total size of the unfinished messages that a member keeps, bytes. */
 export const ASSEMBLY_BYTES_MAX = 64 * 1024 * 1024;
-/** Unfinished messages, and as many finished ones whose ids are remembered. */
+/** The maximum number of unfinished messages, and also of finished messages whose ids are remembered. */
 export const ASSEMBLIES_MAX = 1024;
 /** If no part of a message arrives for this time, the message is given up. */
 export const ASSEMBLY_MS = 20_000;
@@ -31,12 +31,12 @@ export interface Finished {
 
 /** Puts the parts of long messages together. */
 export class Assembly {
-  /** By the id of the message. The one that got a part last comes last. */
+  /** By message id, ordered by the arrival of each message's latest part. */
   readonly #unfinished = new Map<string, Unfinished>();
   /** When messages were finished, the latest last. */
   readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);
   readonly #onGivenUp: () => void;
-  /** Of all unfinished messages. */
+  /** The total size of all unfinished messages. */
   #bytes = 0;
 
   /** `onGivenUp` is called for each message that will never be whole. */
@@ -92,7 +92,7 @@ export class Assembly {
     return this.#unfinished.get(id)?.bytes ?? 0;
   }
 
-  /** Gives up messages of which nothing has arrived for long. */
+  /** Gives up messages of which no part has arrived for ASSEMBLY_MS. */
   tick(nowMs: number): void {
     for (const [id, { lastMs }] of this.#unfinished) {
       if (nowMs - lastMs < ASSEMBLY_MS) break;

@@ -23,7 +23,7 @@ export interface Combination {
 
 /** One of several answers that were combined. */
 export interface Answer {
-  /** Members that have given it; one but for `count`. */
+  /** The number of members that gave this answer. Always 1, except with `count`. */
   readonly members: number;
   /** Names of some of them. */
   readonly names: readonly string[];
@@ -31,7 +31,7 @@ export interface Answer {
 }
 
 export const LIMIT_MAX = 100;
-/** Different answers of a `count`. */
+/** The maximum number of distinct answers that a `count` keeps. */
 const ANSWERS_MAX = 64;
 const NAMES_MAX = 8;
 /** Bytes of a combined answer. What does not fit is left out, from the end. */
@@ -50,7 +50,7 @@ export function combinedOf({ kind }: Combination, name: string, data: Uint8Array
   return encodeAnswers([{ members: 1, names: [name], data: bytesOf(String(value)) }]);
 }
 
-/** Two combined answers become one. Bytes that make no sense count as no answer. */
+/** Merges two combined answers. Malformed bytes count as no answer. */
 export function combine(combination: Combination, a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const { kind, limit } = combination;
@@ -68,8 +68,8 @@ export function combine(combination: Combination, a: Uint8Array, b: Uint8Array):
 }
 
 /**
- * True when the combined answer of `members` members is one that they can have given. A member that combines
- * answers could claim any number of them.
+ * True when `members` members can have given this combined answer. Without the check, a member that combines answers
+ * could claim any number of answers.
  */
 export function isPlausible({ kind }: Combination, combined: Uint8Array, members: number): boolean {
   if (combined.length === 0) return true;
@@ -91,7 +91,7 @@ export function numberOf({ data }: Answer): number {
 }
 
 /**
- * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... as far as it makes sense.
+ * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... up to the first malformed answer.
  */
 export function answersOf(bytes: Uint8Array): Answer[] {
   const input = new ByteReader(bytes);
@@ -106,7 +106,7 @@ export function answersOf(bytes: Uint8Array): Answer[] {
   return answers;
 }
 
-/** Equal answers become one, the most frequent first. */
+/** Merges equal answers, and sorts the most frequent first. */
 function counted(answers: readonly Answer[]): Answer[] {
   const byText = new Map<string, Answer>();
   for (const answer of answers) {

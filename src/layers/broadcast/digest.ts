@@ -5,12 +5,13 @@ import { bootIdOf, countOf, idOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 
 /**
- * Which messages of the last seconds a member has, on the acks to probes: for each sender
+ * A digest lists the messages of the last seconds that a member has. It travels on the acks to probes, and has one
+ * entry for each sender:
  *
  *   boot id u32 | count of the last message u32 | how many before it u8 | age of the oldest u8, 0.1 s
  */
 const ENTRY_BYTES = 10;
-/** Senders with the latest messages. */
+/** The maximum number of senders in a digest. Those with the latest messages are kept. */
 const SENDERS_MAX = 25;
 export const DIGEST_BYTES_MAX = SENDERS_MAX * ENTRY_BYTES;
 /**

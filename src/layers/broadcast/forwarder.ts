@@ -18,20 +18,18 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/**
- * A member that nobody else answers for gets the message again after so many waits for an ack.
- */
+/** The retransmission backoff for a member that we send to directly, without a delegate, in ack timeouts. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
 /**
- * A member acknowledges first and reports later. If no report arrives within this many waits for an ack, we
- * ask for it, and then again after twice the time.
+ * A member acknowledges first and reports later. If no report arrives within this many ack timeouts, we request it, and
+ * double the timeout with each request.
  */
 const REPORT_WAIT_FACTOR = 1;
 /** A child is replaced after this many unanswered requests. */
 const REQUESTS_MAX = 2;
-/** How much of the wait of the sender counts as ours. */
+/** Our ack timeout is at least this share of the timeout that the sender has put into the message. */
 const BELIEF = 0.75;
 /** This many members are unlikely to be all dead. If none of them has answered, we wait SLOW_WAITS times longer. */
 const SEVERAL = 10;
@@ -42,7 +40,8 @@ const SENDS_PER_TURN = 64;
 /** Children must report this much earlier than we do, in ack timeouts. */
 const EARLIER_WAITS = 2;
 /**
- * A timer is late after this part of the wait for an ack. The answer gets as much more time, up to this, ms.
+ * A timer counts as late when it is overdue by this share of the ack timeout. The deadline is then extended by the
+ * delay, up to LATE_MS_MAX.
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
@@ -50,7 +49,7 @@ const LATE_MS_MAX = 1000;
  * Maximum payload for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
  */
 const PLAIN_BYTES_MAX = 1384;
-/** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */
+/** The maximum number of members that may wait for our report. Few ever ask, because all choose the same delegates. */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
@@ -69,7 +68,7 @@ export interface ForwarderParts {
   readonly timeouts: Timeouts;
   /** How much longer an ack may take because earlier messages of ours are in front of this one, ms. */
   queuedMs(): number;
-  /** False when members have asked for so many bytes that they must wait. */
+  /** False when members have requested so many bytes that the rate limit is exceeded. */
   maySendLong(bytes: number): boolean;
 }
 
@@ -100,7 +99,10 @@ export class Forwarder {
   #hasAnswers = false;
   #slowUntilMs: number | undefined;
   #unfinished = 0;
-  /** By the level that was divided: its tasks without a result, and the sum of its results. Most members divide none. */
+  /**
+   * Indexed by the level of the interval that was divided: the number of its tasks without a result, and the sum of the
+   * results so far. Most members divide no interval.
+   */
   readonly #divided: { open: number; sum: Tally }[] = [];
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
@@ -132,10 +134,10 @@ export class Forwarder {
     else this.#parts.port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
   }
 
-  /** Another member asks for a report. An answer that we can give at once repeats `attempt`. */
+  /** Another member asks for a report. An immediate answer echoes `attempt`. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
-    // We have got the message, but not for so many members.
+    // We have the message, but were not asked to cover an interval this large.
     if (level < this.#level) return;
     const report = (tally: Tally, echo = 0): void => {
       const body = encodeReport(this.id, level, tally, echo);
@@ -150,7 +152,7 @@ export class Forwarder {
     }
   }
 
-  /** Another member lacks the message. */
+  /** Resends the message to a member that lacks it. */
   repeatTo(nowMs: number, member: MemberRef): void {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
@@ -235,15 +237,15 @@ export class Forwarder {
   }
 
   /**
-   * Frees all but the message and its result, once it is over. It is kept for seconds, and the garbage collector would
-   * have to move whatever it refers to. Late answers to streams are still measured.
+   * Frees everything but the message and its result, once the work is done. A forwarder is kept for seconds, and the
+   * garbage collector would have to move whatever it refers to. Late answers to streams are still measured.
    */
   shrink(): void {
     this.#askers = this.#askers.filter(({ isReported }) => !isReported);
     if (!this.isLong) this.#tasks = [];
   }
 
-  /** How many members an honest report may count: lists differ a little. */
+  /** The largest member count that an honest report can have, allowing for member lists that differ a little. */
   #mostOf({ single, interval }: Task): number {
     if (single) return 1;
     const [first, end] = rangeOf(this.#parts.port.view.places, interval);
@@ -302,7 +304,7 @@ export class Forwarder {
     const asked = task.asked.at(-1);
     const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < REQUESTS_MAX);
     if (worker) {
-      // Its report may have been lost, or it has died.
+      // The delegate's report may have been lost, or the delegate has died.
       task.isAcked = false;
       worker.requests++;
       worker.unanswered++;
@@ -376,7 +378,7 @@ export class Forwarder {
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const message = this.#message;
     const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
-    // Short messages must not depend on TCP because they were sent in a batch.
+    // Short messages must not depend on TCP just because they were batched, so fall back to a packet.
     if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
       port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
       return;
@@ -385,7 +387,7 @@ export class Forwarder {
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
       asked.hasStreamFailed = problem !== undefined;
-      // If its ack is lost, a request is cheaper than the message.
+      // The stream has delivered the message. If the ack is lost, a request is cheaper than resending the message.
       if (problem === undefined) asked.isWorking = true;
     };
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
@@ -427,7 +429,8 @@ export class Forwarder {
   }
 
   /**
-   * What the members between the sender and us have measured counts too: perhaps the network is slow today.
+   * The ack timeout for a packet. It includes the timeout that upstream members have measured, because the network may
+   * be slow at the moment.
    */
   #packetWaitMs(to?: MemberRef): number {
     const { port, silence, timeouts, queuedMs } = this.#parts;
@@ -443,13 +446,13 @@ export class Forwarder {
     return zones !== undefined && zones.zoneOf(member) !== zones.own;
   }
 
-  /** True for a member of a zone that nobody of ours reaches. */
+  /** True for a member of a zone that no member of our zone reaches. */
   #isLost(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.lost.size > 0 && zones.lost.has(zones.zoneOf(member));
   }
 
-  /** It goes by stream. */
+  /** True when the message is sent over a stream. */
   get isLong(): boolean {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
@@ -461,7 +464,7 @@ export class Forwarder {
     return this.#slowUntilMs;
   }
 
-  /** A member has answered: how long it took says how long to wait for others. */
+  /** Notes a member's answer. Its round trip updates the timeouts for other members. */
   #noteAnswer(nowMs: number, task: Task, from: MemberRef, attempt: number): Asked {
     const asked = task.asked.find(({ member }) => member === from) as Asked;
     const sentMs = asked.sentMs[attempt - 1];
@@ -531,8 +534,8 @@ export class Forwarder {
   }
 
   /**
-   * The task that a member answers: also one that was given to another one meanwhile. The answer to a stream
-   * counts even after the task has ended, because only it shows how slow the link is.
+   * The task that a member's answer belongs to, even if the task has been given to another member meanwhile. The answer
+   * to a stream counts even after the task has ended, because nothing else shows how slow the link is.
    */
   #taskOf(from: MemberRef, level: number): Task | undefined {
     return this.#tasks.findLast(({ single, interval, asked, isDone }) => {

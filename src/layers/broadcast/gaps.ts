@@ -20,8 +20,8 @@ interface Repair {
 }
 
 /**
- * Requests the messages that ordered ones wait for. Nobody retransmits what was sent while this member
- * counted as dead, and digests list only the latest messages.
+ * Requests the missing messages that later ordered messages wait for. Nobody retransmits what was sent while this
+ * member counted as dead, and digests list only the latest messages.
  */
 export class GapRepair {
   readonly #port: LayerPort;

@@ -23,16 +23,12 @@ export const BROADCASTS_MAX = 4096;
 export const BROADCAST_BYTES_MAX = 64 * 1024 * 1024;
 /** After this time, members that have not answered count as silent, and the message is forgotten. */
 export const BROADCAST_MS = 10_000;
-/**
- * Bytes that members get in a second because they ask for them: messages that they lack, and long reports.
- */
+/** The limit on bytes per second that we send on request: messages that members lack, and long reports. */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
 /** Old messages are searched for at most this often, ms. */
 const FORGET_STEP_MS = 100;
-/**
- * How much each of our messages in flight may delay the ack to the next one, and all of them together, ms.
- */
+/** The extra ack timeout for each of our messages in flight, and the limit for all of them together, ms. */
 const MESSAGE_MS = 2;
 const QUEUED_MS_MAX = 128;
 const FULL = 'too many broadcasts are under way; wait for one of them';
@@ -87,11 +83,14 @@ export class Broadcast implements Layer {
    * By the message's id. Not sorted by age: a message that is repeated to us is older than others before it.
    */
   readonly #forwarders = new Map<string, Forwarder>();
-  /** Those with something left to do. */
+  /** The forwarders with work left to do. */
   readonly #active = new Set<Forwarder>();
   /** The other forwarders, in the order in which they became idle. They are evicted first. */
   readonly #idle = new Set<Forwarder>();
-  /** Stays at the first of them. A new iterator would have to skip all entries that were deleted before it. */
+  /**
+   * An iterator that stays at the first idle forwarder. A new iterator would have to skip all deleted entries before
+   * it.
+   */
   #evictions: Iterator<Forwarder> | undefined;
   readonly #receiver: Receiver;
   readonly #outgoing: Outgoing;
@@ -276,7 +275,7 @@ export class Broadcast implements Layer {
       this.#plan(known);
     }
     this.#wakeAt(this.#backlog.dueMs);
-    // Not now: the engine counts what we send here as answers to this message.
+    // Send in the next tick, because the engine would count anything sent here as an answer to this message.
     if (this.#outgoing.hasWaiting) this.#wakeAt(nowMs);
     this.#wakeAt(this.#receiver.dueMs);
   }
@@ -381,7 +380,7 @@ export class Broadcast implements Layer {
       this.#idle.add(forwarder);
       forwarder.shrink();
     } else {
-      // A member that was done may be asked to forward to more members.
+      // A forwarder that was done may be asked to cover more members.
       this.#idle.delete(forwarder);
       this.#active.add(forwarder);
       this.#wakeAt(forwarder.dueMs);

@@ -32,18 +32,18 @@ export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as co
 export const PACKET_BYTES_MAX = 1200;
 /** How long the sender waits for a report, ms. A receiver derives the message's age from the remainder. */
 export const REPORT_MS = 8000;
-/** Maximum number of silent members that a message lists, so that the receiver need not detect them itself. */
+/** Maximum number of silent members that a message lists, so that the receiver need not detect them again. */
 export const AVOIDED_MAX = 8;
 /** Longest data that is not a batch: a part with its header, and some room. */
 const DATA_BYTES_MAX = 70_000;
-/** Bytes of these names. */
+/** The maximum total size of the names in a report, bytes. */
 const NAMES_BYTES_MAX = 1024;
-/** A longer wait is not believed, ms. */
+/** A longer ack timeout in a received message is capped to this, ms. */
 const WAIT_MS_MAX = 500;
 const HEADER_BYTES = 1 + ID_BYTES + 1;
 const LEVEL_MASK = 15;
 const ATTEMPT_SHIFT = 4;
-/** Of a message, behind the header: flags, wait, time, count. */
+/** The size of a message's fields after the header: flags, wait, time and count. */
 const FIELDS_BYTES = 6;
 
 /** The sender wants a report about all members that the receiver forwards to. */
@@ -66,8 +66,8 @@ export interface TreeMessage {
   /** The receiver passes the message on to all members of its own interval of this level (interval.ts). */
   readonly level: number;
   /**
-   * How often the message was sent to the receiver, from 1 up. An answer that comes at once repeats it, so
-   * the sender knows how long the answer took. 0: the time does not matter.
+   * How often the message was sent to the receiver, from 1 up. An immediate answer echoes it, so that the sender can
+   * measure the round trip. 0: the time is not measured.
    */
   readonly attempt: number;
   readonly wantsReport: boolean;

@@ -52,7 +52,7 @@ export class OrderedReceiver {
   readonly #last = new BoundedMap<number, number>(SENDERS_MAX);
   /** The oldest first. */
   readonly #waiting = new Set<Waiting>();
-  /** Those of them that wait only JOIN_ORDER_MS, the oldest first. */
+  /** The waiting messages whose timeout is only JOIN_ORDER_MS, the oldest first. */
   readonly #impatient = new Set<Waiting>();
   readonly #isAroundJoin: (sentMs: number) => boolean;
   #bytes = 0;
@@ -82,7 +82,8 @@ export class OrderedReceiver {
   }
 
   /**
-   * Calls `pass` now or later. Returns false when the message comes too late. `bytes` is how many it keeps.
+   * Calls `pass` now or later. Returns false when the message comes too late. `bytes` is the memory that it holds while
+   * it waits.
    */
   add(nowMs: number, id: string, { before, agoMs }: Place, bytes: number, pass: () => void): boolean {
     const [bootId, count] = [bootIdOf(id), countOf(id)];
@@ -124,7 +125,7 @@ export class OrderedReceiver {
     if (next !== undefined) this.#stopWaiting(next);
   }
 
-  /** Passes on a message, and before it those of the same sender that are here. */
+  /** Passes on a message, after all waiting earlier messages of the same sender. */
   #stopWaiting(one: Waiting): void {
     while (this.#waiting.has(one)) {
       let first = one;

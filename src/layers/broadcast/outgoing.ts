@@ -52,12 +52,13 @@ export class Outgoing {
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   /**
-   * Batches on streams. Their short messages would each be on the wire at once, and the program may end when they count
-   * as sent. So they count only when they are acknowledged, or when their ack is overdue.
+   * Batches on streams that do not count as sent yet. Sent singly, their short messages would be on the wire at once,
+   * and the program may exit as soon as they count as sent. So a batch counts as sent only when it is acknowledged, or
+   * when its ack is overdue.
    */
   readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
-  /** Of the ids of our messages. */
+  /** The boot id in the ids of our messages. */
   #bootId: number | undefined;
   #count = 0;
   /** When proceed() is due, if no report comes before. */
@@ -147,7 +148,7 @@ export class Outgoing {
     });
   }
 
-  /** Ends the growth of a parcel, and returns its data. */
+  /** Closes a parcel to further posts, and returns its data. */
   #finishParcel(parcel: Parcel): Uint8Array {
     for (const queue of QUEUES) if (this.#last[queue] === parcel) this.#last[queue] = undefined;
     return parcel.encode();

@@ -10,7 +10,7 @@ export interface Post {
   readonly batched: number;
   readonly wantsReport: boolean;
   readonly isOrdered: boolean;
-  /** It counts as sent. */
+  /** Called when the post counts as sent. */
   readonly started: () => void;
   readonly finished: (tally: Tally) => void;
 }
@@ -23,7 +23,7 @@ export class Parcel {
   bytesMax = SHORT_BATCH_BYTES_MAX;
   isStarted = false;
   readonly #posts: Post[];
-  /** Of all posts, in the form of a batch. */
+  /** The size of all posts, encoded as a batch. */
   #bytes: number;
   #messages: number;
 

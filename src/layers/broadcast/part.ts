@@ -33,7 +33,7 @@ export function partCount(size: number): number {
   return Math.ceil(size / PART_BYTES);
 }
 
-/** `id`: of the message that carries the part. undefined when it makes no sense. */
+/** `id` is the id of the message that carries the part. Returns undefined when the part is malformed. */
 export function parsePart(id: string, data: Uint8Array): Part | undefined {
   if (data.length <= HEADER_BYTES) return undefined;
   const input = new ByteReader(data);

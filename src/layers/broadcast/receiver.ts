@@ -24,7 +24,7 @@ export interface TreeAnswerRequest {
 export interface ProgramQueue {
   /** Reserves space for the event with this payload. Returns false when there is none. */
   reserve(payload: Uint8Array): boolean;
-  /** The event does not come. */
+  /** Releases the reservation, because the event will not come. */
   cancel(payload: Uint8Array): void;
 }
 
@@ -43,7 +43,7 @@ export class Receiver {
   readonly #ordered: OrderedReceiver;
   /** Requests that the program has, by their numbers. */
   readonly #requests = new Map<number, Forwarder>();
-  /** Who wants to know when a message is whole, by its id. */
+  /** The forwarders of requests that wait until a message is complete, by the id of that message. */
   readonly #awaited = new Map<string, Forwarder>();
   #asked: RecentIds | undefined;
   #requestCount = PROGRESS_ID;

@@ -53,7 +53,7 @@ export class Silence {
     return this.#untilMs.has(position);
   }
 
-  /** The latest of them for which `isMeant` returns true. */
+  /** The most recent silent positions for which `isMeant` returns true. */
   list(nowMs: number, isMeant: (position: number) => boolean): number[] {
     if (this.#untilMs.size === 0) return [];
     return [...this.#untilMs]

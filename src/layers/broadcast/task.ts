@@ -18,7 +18,7 @@ export interface Asked {
   hasStreamFailed?: boolean;
 }
 
-/** An interval, or a single member, that we have to see to. */
+/** An interval, or a single member, to which we have to deliver the message. */
 export interface Task {
   readonly interval: Interval;
   /** The level of the interval that was divided to get this task. */
@@ -28,18 +28,18 @@ export interface Task {
    * rest.
    */
   readonly single: MemberRef | undefined;
-  /** Members that have got the message for this, the present one last. */
+  /** The members that were sent the message for this task, the current one last. */
   readonly asked: Asked[];
-  /** The present one is at work, and will report. */
+  /** The current member has acknowledged the message, and will report. */
   isAcked: boolean;
   dueMs: number;
-  /** The present one got more time, because our own process was busy. */
+  /** The current member got more time, because our own process was busy. */
   isPostponed: boolean;
   /** Nothing is left to do. */
   isDone: boolean;
   /**
-   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent
-   * all the same: perhaps the line is back.
+   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent all the
+   * same: the link may be back.
    */
   isWrittenOff: boolean;
 }

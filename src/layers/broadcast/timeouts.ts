@@ -11,7 +11,7 @@ const MEASURED_MIN = 8;
 /** Bounds of the timeout for a message on a stream, ms. The upper one leaves time for a second delegate. */
 export const STREAM_MIN_MS = 500;
 const STREAM_MAX_MS = 3000;
-/** Share of the slowest transfer that is still remembered after each further one. */
+/** The factor by which the remembered slowest transfer decays with each further transfer. */
 const STREAM_DECAY = 0.9;
 
 /** How long to wait for the ack to a message, from the acks that came before. */
@@ -35,14 +35,14 @@ export class Timeouts {
     return Math.max(MIN_MS, this.#view.answerMs() ?? FIRST_MS);
   }
 
-  /** For a message on a stream, ms. Its time depends on the bandwidth and on the streams beside it. */
+  /** For a message on a stream, ms. Its time depends on the bandwidth and on concurrent streams. */
   get streamMs(): number {
     return Math.min(STREAM_MAX_MS, Math.max(STREAM_MIN_MS, Math.ceil(2 * this.#slowestStreamMs)));
   }
 
   /**
-   * True when a member is still working off the messages in front of one that was sent at `sentMs`: it has
-   * answered one of them since `sinceMs`, and no later one. A retransmission would only lengthen its queue.
+   * True when a member is still processing the messages ahead of the one that was sent at `sentMs`: it has answered one
+   * of them since `sinceMs`, and no later one. A retransmission would only lengthen its queue.
    */
   isQueued(member: MemberRef, sentMs: number, sinceMs: number): boolean {
     const last = this.#progress.get(member);

@@ -1,8 +1,8 @@
 import { PART_BYTES } from './part.ts';
 
 /**
- * Unconfirmed packets on a fast network. Their acks fit the default receive buffer of Linux, and a receiver
- * works them off within one heartbeat interval.
+ * The window on a fast network, in unconfirmed packets. Their acks fit the default receive buffer of Linux, and a
+ * receiver processes that many within one heartbeat interval.
  */
 const PACKETS_MIN = 512;
 /** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
@@ -13,7 +13,7 @@ const MESSAGE_PACKETS_MIN = 8;
 /** A request leaves the window after this time, ms: by then it waits for programs, not for the network. */
 const REQUEST_MS = 500;
 
-/** Ends a message's stay in a window. `isClean`: no member was silent. */
+/** Removes a message from its window. `isClean`: no member was silent. */
 export type Release = (nowMs: number, isClean: boolean) => void;
 
 interface InFlight {
@@ -27,7 +27,7 @@ export class PacketWindow {
   /** The requests among them, the oldest first. */
   readonly #requests = new Set<InFlight>();
   #packets = 0;
-  /** Of the last message that had no other one in front of it. */
+  /** The latency of the last message that was sent into an empty window. */
   #latencyMs = 0;
 
   /** Messages in flight. */

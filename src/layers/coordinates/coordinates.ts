@@ -13,7 +13,7 @@ import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
 /** Maximum number of members whose coordinates are remembered. The ones that answered last are kept. */
 export const COORDINATES_MAX = 16_384;
 
-/** After this many round trips our own coordinate has found its place. */
+/** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
 /** While all members answer within NEAR_S there are no distances to learn, and this many are enough. */
 const NEAR_SETTLING_TRIPS = 12;
@@ -42,7 +42,7 @@ export interface Distances {
 export const PLACE_NUMBERS = DIMENSIONS + 3;
 
 /**
- * The coordinates of all known members, including this one. These are two lists for the same reason as above.
+ * The coordinates of all known members, including this one. As in Distances, two lists are copied faster than pairs.
  */
 export interface Places {
   readonly names: readonly string[];

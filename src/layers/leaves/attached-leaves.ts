@@ -21,7 +21,7 @@ import {
 import { RetransmitTimeout } from './retransmit-timeout.ts';
 import { letterOf, UpdateLog } from './update-log.ts';
 
-/** Maximum number of leaves of one core member. Others are sent on to another one. */
+/** Maximum number of leaves of one core member. Further leaves are refused, and try another core member. */
 export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
 export const LEASE_MS = 6000;
@@ -38,19 +38,19 @@ const FRAMES_PER_TURN = 256;
 
 export interface AttachedLeaf {
   readonly name: string;
-  /** A random number of the leaf's process, and one of its attempt to attach. */
+  /** Random ids of the leaf's process, and of its attempt to attach. */
   readonly bootId: number;
   readonly attempt: number;
-  /** It has got the broadcasts up to this number of the log from other core members. */
+  /** The leaf has received the broadcasts up to this number of the log from other core members. */
   readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
   readonly channel: LeafChannel;
   heardMs: number;
-  /** It gets all broadcasts from us, and has got them up to this number of the log. */
+  /** True when the leaf gets all broadcasts from us. `sent` is the log number of the last one that it was sent. */
   isEager: boolean;
   sent: number;
-  /** Numbers of broadcasts that it has asked for. */
+  /** The log numbers of the broadcasts that the leaf has requested. */
   readonly wanted: number[];
   /** Called when the leaf is not attached any more. */
   readonly farewells: (() => void)[];
@@ -65,8 +65,8 @@ export interface AttachedLeafPort {
 }
 
 /**
- * The leaves that are attached to this member. A forged address costs nothing: a leaf has to repeat a cookie
- * that was sent to it.
+ * The leaves that are attached to this member. A forged source address allocates no state, because a leaf has to echo a
+ * cookie that was sent to its address.
  */
 export class AttachedLeaves {
   readonly #port: LayerPort;
@@ -119,7 +119,7 @@ export class AttachedLeaves {
     }
     const leaf = this.#bySession.get(message.number);
     if (leaf === undefined || !sameEndpoint(leaf.address.address, from.address)) {
-      // Its address may have changed. It attaches again, which proves the new one.
+      // The leaf's address may have changed. It then attaches again, which validates the new address.
       if (message.kind === LEAF_MESSAGE.heartbeat)
         this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.gone, message.number, []), BARE);
       else this.#port.refuse();
@@ -269,7 +269,7 @@ export class AttachedLeaves {
   #heartbeat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
     const flags = message.word(1);
     const isEager = (flags & HEARTBEAT.eager) !== 0;
-    // What came before it asked, it learns from the ids.
+    // The leaf learns of earlier broadcasts from the ids in the pulses.
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
     // An earlier heartbeat may arrive after this one.
     leaf.isEager ||= isEager;

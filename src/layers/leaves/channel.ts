@@ -7,8 +7,8 @@ const PART_BYTES = 1200;
 /** Parts of a frame that are sent before the first of them is acknowledged. */
 const WINDOW = 32;
 /**
- * A part without an ack is repeated after this time, or later. It doubles with each attempt, up to the
- * second, ms.
+ * The least timeout before a part without an ack is retransmitted, ms. It doubles with each attempt, up to
+ * REPEAT_MS_MAX.
  */
 const REPEAT_MS = 400;
 const REPEAT_MS_MAX = 5000;
@@ -33,7 +33,7 @@ interface Outgoing {
   /** The next part that was not sent yet. */
   next: number;
   attempts: number;
-  /** When a part was sent for the first time, at last. */
+  /** When a part of this frame was last sent for the first time. Retransmissions do not count. */
   sentMs: number;
   dueMs: number;
 }
@@ -100,7 +100,7 @@ export class LeafChannel {
     this.#proceed(nowMs, frame);
   }
 
-  /** The other side has sent a part of a frame. Returns false when it makes no sense or there is no space. */
+  /** The other side has sent a part of a frame. Returns false when it is malformed or there is no space. */
   onPart(nowMs: number, message: LeafMessage): boolean {
     const number = message.word(0);
     const place = message.word(1);

@@ -5,16 +5,16 @@ import { concatBytes } from '../../util/bytes.ts';
 import { Rendezvous } from '../../util/rendezvous.ts';
 import { CORE, textField } from './message.ts';
 
-/** Leaves that this member knows for others. */
+/** The maximum number of leaves in this member's part of the directory. */
 export const RECORDS_MAX = 262_144;
 /** Intervals at which a core member announces its leaves again, ms: soon in case of packet loss, and then rarely. */
 const REPEAT_SOON_MS = 2000;
 const REPEAT_MS = 30_000;
-/** What was not repeated for so long is forgotten. */
+/** An entry that was not announced again for this long is forgotten, ms. */
 const RECORD_MS = 100_000;
 /** The list of members is read again after a change, but not more often than this, ms. */
 const OWNERS_MS = 500;
-/** Pause between two searches for records that nobody has repeated, ms. */
+/** The interval between two scans for expired entries, ms. */
 const FORGET_MS = 10_000;
 /** So many names fit into a packet, if they are not very long. */
 const NAMES_PER_MESSAGE = 32;
@@ -27,8 +27,8 @@ interface Own {
 }
 
 /**
- * Where each leaf is. For each name, one core member keeps the names of those to which the leaf is attached:
- * the member that rendezvous hashing chooses, as in `cluster.owners()`. So only few hear of a leaf.
+ * The directory of leaves. For each leaf, one core member records which core members the leaf is attached to. That
+ * member is chosen by rendezvous hashing, as in `cluster.owners()`. So only a few members hear of each leaf.
  */
 export class Directory {
   readonly #port: LayerPort;
@@ -143,7 +143,7 @@ export class Directory {
     else this.#port.refuse();
   }
 
-  /** Forgets what nobody has repeated. */
+  /** Removes the entries that nobody has announced again in time. */
   #forget(nowMs: number): void {
     this.#forgetMs = nowMs + FORGET_MS;
     for (const [name, cores] of this.#records) {

@@ -67,9 +67,9 @@ export interface LeavesCommands {
 
 /**
  * The side of a core member for leaves: nodes that hold no list of members (docs/leaves.md). A leaf attaches to two
- * core members, which pass broadcasts on to it and do for it what needs the list. Its commands are `send`, `find`,
- * `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A request of a leaf for the program
- * comes as an event: its number (f64), then the request.
+ * core members, which pass broadcasts on to it and do on its behalf whatever needs the member list. Its commands are
+ * `send`, `find`, `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A request of a leaf
+ * for the program comes as an event: its number (f64), then the request.
  */
 export const leaves: LayerKind<LeavesOptions | undefined> = {
   id: LEAVES_LAYER,
@@ -203,7 +203,7 @@ class Leaves implements Layer {
     this.#port.emit(encodeRequestEvent(number, text), { name: leaf.name, address: leaf.address.address });
   }
 
-  /** undefined: it has gone. */
+  /** Returns undefined when the request is no longer known. */
   #askerOf(requestId: number): Asker | undefined {
     const leaf = this.#requests.get(requestId)?.leaf;
     return leaf && { session: leaf.session, name: leaf.name, host: socketHost(leaf.address.address.ip) };
@@ -232,7 +232,7 @@ class Leaves implements Layer {
     });
   }
 
-  /** The core members for a leaf, best first, this one too. */
+  /** The encoded addresses of the core members for a leaf, best first. This member may be among them. */
   #places(name: string): Uint8Array {
     const chosen = this.#directory.choose(this.#nowMs, name, PLACES_MAX);
     return Uint8Array.from(chosen.flatMap(({ address: { ip, port } }) => [ip.length, ...ip, port & 255, port >> 8]));

@@ -1,10 +1,9 @@
-/** How much of the longest answer is still remembered at the next one. */
+/** The factor by which the remembered longest round trip decays with each new sample. */
 const FADING = 0.75;
 const WAIT_MS_MAX = 5000;
 
 /**
- * How long to wait for an answer. On a busy machine answers take long. Who asked again and again then would
- * make it still busier.
+ * How long to wait for an answer. On a busy machine answers take long, and eager retransmissions would add to its load.
  */
 export class RetransmitTimeout {
   #answerMs = 0;

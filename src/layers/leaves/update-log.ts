@@ -17,7 +17,7 @@ export interface LoggedUpdate {
   /** Name of the sender. */
   readonly origin: string;
   readonly data: Uint8Array;
-  /** What leaves get. It is made for the first of them. */
+  /** The encoded frame for leaves. It is made when the first leaf needs it. */
   frame?: Uint8Array;
 }
 

@@ -14,7 +14,7 @@ export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /** The caller's timeout starts with its last request. Sending to 10,000 members takes this long, ms. */
 const SENDING_MS = 5000;
 
-/** A request for the program. */
+/** A request that waits for the program's answer. */
 interface Open {
   readonly from: string;
   readonly id: number;

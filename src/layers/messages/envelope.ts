@@ -3,8 +3,8 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
 /**
- * A message between two members in the layer `messages` (docs/internals/wire.md §13). `to` and `from` are
- * names. An observer who repeats an envelope can forge the address of the packet, but not these names.
+ * A message between two members in the layer `messages` (docs/internals/wire.md §13). `to` and `from` are names. An
+ * observer who replays an envelope can forge the address of the packet, but not these names.
  *
  *   kind u8 | id f64 | time f64 | length of `to` u16 | length of `from` u16 | to | from | data
  *

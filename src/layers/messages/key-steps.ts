@@ -62,7 +62,10 @@ export class KeySteps {
     this.#access = access;
   }
 
-  /** The member table forgets a failed member long before it stops looking for it. */
+  /**
+   * Tracks failed members here, because the member table forgets a failed member long before the reconnect attempts
+   * end.
+   */
   noteMember(nowMs: number, name: string, change: MemberChange): void {
     this.#failedMs.delete(name);
     if (change !== 'dead') return;
@@ -91,7 +94,7 @@ export class KeySteps {
     // After the last step the member is ready for the next change.
     this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
     this.#untilMs = nowMs + ROTATION_MS;
-    // Members that are still missing cannot come back with their keys.
+    // Members that are still missing have only old keys, so they cannot come back.
     if (step === KEY_STEP.keep) this.#failedMs.clear();
     return this.isSavedByProgram ? undefined : outcomeOf(OUTCOME.answer, new Uint8Array(0));
   }

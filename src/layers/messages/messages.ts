@@ -45,7 +45,7 @@ export interface MessagesCommands {
 }
 
 /**
- * Messages of programs to single members: those of send(), which an observer cannot repeat, and requests, which each
+ * Messages of programs to single members: those of send(), which an observer cannot replay, and requests, which each
  * member answers. Its commands are `ask`, `answer`, `sendTopic`, `declaredDead` and `savesKeys`. A request of another
  * member comes as an event with its id (f64), its subject (u8) and the data.
  */

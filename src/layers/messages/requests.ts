@@ -3,7 +3,7 @@ import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * The subject of a request. The engine's thread answers requests about keys, and confirms the notice that the asker had
- * declared this member dead. All but those about keys go to the application's thread.
+ * declared this member dead. All requests except those about keys go to the application's thread.
  */
 export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
 
@@ -28,8 +28,8 @@ const STREAM_WEIGHT = 10;
 /** Retransmission interval of an unanswered request, ms. */
 const REPEAT_MS = 500;
 /**
- * Changes of members are looked at together after this time, ms. It also lets the answer of a member arrive that leaves
- * in reply to the request.
+ * Member changes are handled in one batch after this delay, ms. The delay also leaves time for the answer of a member
+ * that leaves in response to the request.
  */
 const GONE_MS = 50;
 /** Longer data is sent over a stream. */

@@ -10,7 +10,7 @@ const AHEAD_MAX_MS = 1000;
 export const HELD_MS = 10_000;
 export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** Interval for repeating this request, ms. */
+/** The retransmission interval of the request for a sender's clock, ms. */
 const ASK_INTERVAL_MS = 200;
 /** Number of packets before the request is sent over a stream. */
 const PACKETS = 3;

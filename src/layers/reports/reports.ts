@@ -29,7 +29,7 @@ const DIGEST_AGE_MS = 1000;
 /** Stands for "never", where a message reports how long ago an update arrived. */
 const NOT_HEARD = 0xffffffff;
 const MS_MAX = NOT_HEARD - 1;
-/** An answer cannot take longer, because its request was repeated earlier. */
+/** The upper bound of a measured round trip, ms. A request is retransmitted sooner than this. */
 const TRIP_MS_MAX = 1000;
 
 export interface ReportRequest {
@@ -70,7 +70,7 @@ type SpreadRequest = ReportRequest & { readonly news: AgedUpdate };
  * would take much longer.
  */
 export interface Arrivals {
-  /** Members that have received it, including this one. The first one comes first. */
+  /** The members that have received the update, including this member, in the order of arrival. */
   readonly names: readonly string[];
   /** How much later than the first member each one received it, in ms. */
   readonly afterMs: Float64Array;

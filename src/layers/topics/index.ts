@@ -83,7 +83,8 @@ class Topics implements Layer {
   #open(): Layer {
     if (this.#tree) return this.#tree;
     const { view } = this.#port;
-    // Otherwise a member that joins a busy sender would hold everything for the full wait of ordering.
+    // Shorten the ordering wait after a join. Otherwise a member that joins during a stream of messages would hold them
+    // all for the full timeout.
     const ordered = new OrderedReceiver((sentMs) => sentMs < view.membersChangedMs + view.newsMs);
     this.#tree = new Broadcast(treePortOf(this.#port), this.#queue, ordered);
     return this.#tree;

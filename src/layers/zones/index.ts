@@ -27,7 +27,7 @@ const LATE_MS = 1000;
 export const FORGET_MS = 3_600_000;
 /** With more zones than this, lost ones without living members are forgotten. */
 export const ZONE_LINKS_MAX = 128;
-/** Longer round trips are not believed, ms. */
+/** Longer round trips are discarded, ms. */
 const ROUND_TRIP_MAX_MS = 60_000;
 
 /** The answer of the command `lines`. */
@@ -68,7 +68,7 @@ class ZoneWatch implements Layer {
   #round = 0;
   readonly #inquiry = new LinkInquiry();
   #hasAsked = false;
-  /** undefined while we are no relay, and have neither a link nor an inquiry to look after. */
+  /** undefined while we are not a relay, and have neither a link nor an open inquiry. */
   dueMs: number | undefined;
 
   constructor(port: LayerPort) {
@@ -101,7 +101,7 @@ class ZoneWatch implements Layer {
       this.#zones.lost.delete(zone);
     }
     if (rank >= 0 && !this.#wasRelay) {
-      // A new relay has heard from nobody yet, and the one before may have died with unsent updates.
+      // A new relay has heard from nobody yet, and its predecessor may have died with unsent updates.
       for (const zone of [own, ...others]) {
         const link = this.#linkTo(nowMs, zone);
         link.onConfirmed(nowMs);
@@ -192,7 +192,7 @@ class ZoneWatch implements Layer {
       this.#notify(message.zone, link, wasLost);
   }
 
-  /** Our place among the relays of our zone, -1 if we are none. */
+  /** Our rank among the relays of our zone; -1 when we are not a relay. */
   get #rank(): number {
     return this.#zones.relays(this.#zones.own).indexOf(this.#port.self);
   }

@@ -51,12 +51,12 @@ const REPORT_BYTES = 4 + 4 * REPORT_FIELDS.length;
 export const REPORTS_MAX = 36;
 export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
-/** Relays send it to each other. */
+/** The heartbeat that relays send to each other. */
 export interface Heartbeat {
   readonly kind: typeof ZONE_MESSAGE.request | typeof ZONE_MESSAGE.answer;
   /** When the request was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
-  /** Of the sender's list of members. */
+  /** The digest of the sender's member list. */
   readonly digest: readonly [number, number];
   /** Hashes of the names of all zones from which the sender has heard in the last seconds. */
   readonly heard: readonly number[];
@@ -77,7 +77,7 @@ export interface LinkReports {
   readonly reports: ReadonlyMap<number, ZoneLinkReport>;
 }
 
-/** A member asks a relay of its zone for them. */
+/** A member's request to a relay of its zone for LinkReports. */
 export interface LinkReportsRequest {
   readonly kind: typeof ZONE_MESSAGE.ask;
 }

@@ -3,18 +3,18 @@ import type { ZoneLinkReport } from './message.ts';
 
 /** A zone is silent when nobody has heard from it for this long, ms. */
 const SILENT_MS = 3000;
-/** A shorter difference is an update that is still on its way, ms. */
+/** A difference between member lists that lasts less than this is taken for an update in flight, ms. */
 const DIFFERENCE_MS = 1000;
-/** DIFFERENCE_MS for the second and the third relay during a hurry. The first one does not wait. */
+/** Replaces DIFFERENCE_MS for the second and third relay after exchangeSoon(), ms. The first relay does not wait. */
 const HURRIED_MS = 400;
-/** How long a hurry lasts, ms. */
+/** How long exchangeSoon() stays in effect, ms. */
 const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
 /** Largest accepted jump of the link epoch, so that a forged epoch can be superseded. */
 const LEAP_MAX = 16;
 
-/** Bytes in a second are an average of so many seconds. */
+/** Byte rates are averaged over this many seconds. */
 const RATE_S = 10;
 
 type Bytes = ReturnType<ZoneView['bytes']>;
@@ -98,8 +98,8 @@ export class ZoneLink {
   }
 
   /**
-   * Returns the member with which to exchange lists now, if any. `rank` is our place among the relays: the
-   * next one waits a little longer, and usually has nothing left to do.
+   * Returns the member with which to exchange lists now, if any. `rank` is our rank among the relays. Each further
+   * relay waits a little longer, and usually finds nothing left to do.
    */
   dueExchange(nowMs: number, rank: number): MemberRef | undefined {
     if (this.#differsMs === undefined) return undefined;
