@@ -20,8 +20,8 @@ export type BackendName = 'native' | 'js';
 export const STATUS_UNKNOWN = 255;
 
 /**
- * Layout of a profile: layers (u32), vsn (6), port (u16 big-endian), IP length (u8), IP, metadata. When the
- * layers contain START_BIT, the member's start follows (START_BYTES; zeros while it is unknown).
+ * Layout of a profile: layers (u32), vsn (6), port (u16 big-endian), IP length (u8), IP, metadata. When the layers
+ * contain START_BIT, the start time of the member's process follows (START_BYTES; zeros while it is unknown).
  */
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
@@ -62,14 +62,17 @@ export const CHANGE_FLAG = {
   stallChanged: 32,
   /** The change is about the local member. */
   self: 64,
-  /** Another process has the member's name now: its start differs. The row has a new generation. */
+  /** Another process has the member's name now: its start time differs. The row has a new generation. */
   restarted: 128,
 } as const;
 
 export const MERGE_FLAG = {
   /** The record is our own start or metadata update, so it needs no refutation (protocol §9.2 step 9). */
   bootstrap: 1,
-  /** The call of absorb(). It stops with NEED.engine before a record that needs a decision. */
+  /**
+   * Set for the merge() call that absorb() makes. The merge stops with NEED.engine before a record that needs a
+   * decision.
+   */
   fastPath: 2,
 } as const;
 
@@ -80,7 +83,7 @@ export const FAST_PATH = {
   /** Updates from our slice leader, and those that their origin sends. */
   fromLeader: 2,
   fromOrigin: 4,
-  /** Among these, the alive messages of unknown members. */
+  /** Among those updates, also the alive messages of unknown members. */
   joins: 8,
   all: 15,
 } as const;
@@ -105,7 +108,7 @@ interface Kernel {
   /** Views of the arena. setArena() replaces them. */
   readonly u8: Uint8Array;
   readonly u32: Uint32Array;
-  /** Continues in a larger arena made by grow.ts. The old one is no longer used. */
+  /** Continues in a larger arena made by a grown...Arena() function of arenas/. The old one is no longer used. */
   setArena(arena: Arena): void;
 }
 

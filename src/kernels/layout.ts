@@ -240,7 +240,7 @@ export const ROW_FLAG = {
   /** We have heard from the member itself. Written by the engine. */
   heard: 4,
   /**
-   * Somebody claims other metadata of the member at the same incarnation. One of the two is wrong, and only
+   * Somebody claims other metadata of the member at the same incarnation. One of the two versions is wrong, and only
    * the member knows which. Cleared by the engine when it asks the member.
    */
   disputed: 8,

@@ -110,10 +110,9 @@ function blockBytes(length: number): number {
 }
 
 /**
- * Makes a larger arena with the same strings under the same ids. The heap is packed, without free blocks. So
- * nobody can fill memory by making a member's metadata longer step by step, which leaves blocks of sizes that
- * are not needed again. The hash chains are rebuilt in ascending id order, so the newest id comes first, as
- * in a new interner.
+ * Makes a larger arena with the same strings under the same ids. The heap is packed, without free blocks. Otherwise a
+ * member could fill memory by growing its metadata step by step, which leaves free blocks of sizes that are not needed
+ * again. The hash chains are rebuilt in ascending id order, so the newest id comes first, as in a new interner.
  */
 export function grownInternerArena(old: Arena, options: GrownInternerArenaOptions): Arena {
   const from = internerSections(old);

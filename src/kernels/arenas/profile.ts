@@ -3,7 +3,7 @@ import { PROFILE } from '../contract.ts';
 
 /** Reads the parts of a profile (PROFILE) that have no fixed offset. It lies at [at, at + length) of `u8`. */
 
-/** True when the profile ends with a start, known or not. */
+/** True when the profile ends with a field for the process start time, even if that time is unknown. */
 export function hasStartField(u8: Uint8Array, at: number): boolean {
   return ((u8[at + PROFILE.layers + 1] as number) & (START_BIT >>> 8)) !== 0;
 }
@@ -13,7 +13,7 @@ export function metaAt(u8: Uint8Array, at: number): number {
   return at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
 }
 
-/** Offset behind the metadata, which is that of the start. */
+/** The offset after the metadata, which is where the start time begins. */
 export function metaEnd(u8: Uint8Array, at: number, length: number): number {
   return at + length - (hasStartField(u8, at) ? START_BYTES : 0);
 }

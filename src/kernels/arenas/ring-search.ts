@@ -1,5 +1,5 @@
-// Searches of the member table for ring neighbours and slice leaders. They are bound by memory, not by the language,
-// so both backends use these loops.
+// Searches of the member table for ring neighbours and slice leaders. They are memory-bound, and C++ would not be
+// faster, so both backends use these loops.
 import { mixBits } from '../../util/hash.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
 import type { MemberTable } from '../contract.ts';
@@ -18,7 +18,7 @@ export function sliceOf(rank: number, bits: number): number {
   return bits === 0 ? 0 : rank >>> (32 - bits);
 }
 
-/** The first candidate from this slot on whose position is at most `span` above `low`; -1 = none. */
+/** The first candidate at or after slot `from` whose position is at most `span` above `low`; -1 = none. */
 export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: number, span: number): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
   for (let slot = from, at = (rowsOffset + from * ROW.stride) >>> 2; slot < end; slot++, at += ROW.stride >>> 2)
@@ -26,7 +26,7 @@ export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: n
   return -1;
 }
 
-/** The first candidate from this slot on whose rank is below the limit of its slice; -1 = none. */
+/** The first candidate at or after slot `from` whose rank is below the limit of its slice; -1 = none. */
 export function nextBelowRank({ rowsOffset, u32 }: MemberTable, from: number, limits: Float64Array): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
   const bits = 31 - Math.clz32(limits.length);

@@ -119,7 +119,8 @@ export class BroadcastLane {
       const entry = order[position] as number;
       if (this.#isIn(entry, STATE_FRESH) && (last < 0 || this.#isBefore(last, entry))) last = entry;
     }
-    // What is cut off here belongs to no entry any more, or to a new one that is listed once more.
+    // The positions that leave the sorted part here refer to freed entries, or to reused ones that are listed a second
+    // time.
     u32[this.#sortedWord] = end > 0 && last === lastSorted ? end - 1 : end;
     this.remove();
     return last;

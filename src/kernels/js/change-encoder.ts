@@ -5,7 +5,7 @@ import type { JsInterner } from './interner.ts';
 import type { MemberRows } from './member-rows.ts';
 import { writeAccusation, writeAlive } from './node-state.ts';
 
-/** More than the keys and numbers of a message need. */
+/** An upper bound of the bytes that the keys and numbers of a message need. */
 const UPDATE_FIXED_BYTES = 128;
 
 /** JsMemberTable.encodeUpdate(). */

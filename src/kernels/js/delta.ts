@@ -39,7 +39,7 @@ const CHECKSUM_BYTES = 4;
  * The columns are: flags; names (bytes shared with the one before, own bytes); incarnations and capability flags;
  * addresses and ports; layers (u32) with versions, and metadata (0 and the string, or its number in the dictionary plus
  * one). A row that is not alive is name, status and incarnation. In version 2 an alive row with capability flags may
- * have flag 1: its start follows the word.
+ * have flag 1: its start time follows the capability flags.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';

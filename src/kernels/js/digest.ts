@@ -16,8 +16,8 @@ const GOLDEN = 0x9e3779b1;
 const PASSES_MAX = 64;
 const TWO_32 = 0x100000000;
 /**
- * The lookup table is at most half full, so honest names need fewer steps. Names that others have chosen to
- * need more are ignored.
+ * The probe limit of the lookup table. The table is at most half full, so honest names need fewer steps. Names that
+ * were crafted to need more are ignored.
  */
 const STEPS_MAX = 128;
 const LOOKUP = { name: 0, flags: 1, stride: 2 } as const;

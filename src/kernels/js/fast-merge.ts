@@ -42,7 +42,7 @@ export function isCommonDatagram(
 
 /**
  * True when the record at `at`, which claims a status for the member in `slot` (-1 = unknown), changes nothing, or
- * only something on which the engine can act later and without the record.
+ * makes only a change that the engine can handle later, without the record.
  */
 export function isCommonUpdate(
   rows: MemberRows,

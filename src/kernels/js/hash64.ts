@@ -2,9 +2,9 @@ import { fromHex } from '../../util/bytes.ts';
 
 /**
  * The two 64-bit hashes of hearsay, calculated in halves of 32 bits. XXH3-64 with a seed (Yann Collet, xxHash
- * specification 0.2.0) is for large amounts of values. SipHash-2-4 (Aumasson and Bernstein 2012) is for
- * records that others choose. native/kernels/hash64.hpp returns the same bits. Results are left in `low` and
- * `high` (both u32), so nothing is allocated.
+ * specification 0.2.0) is for large amounts of values. SipHash-2-4 (Aumasson and Bernstein 2012) is for data that an
+ * attacker can choose. native/kernels/hash64.hpp returns the same bits. Results are left in `low` and `high` (both
+ * u32), so nothing is allocated.
  */
 
 /** The secret of the XXH3 specification. */
@@ -61,8 +61,8 @@ function multiplyHigh(a: number, b: number): number {
 }
 
 /**
- * 1 when a sum of two u32 has wrapped. V8 calculates this without a branch, unlike `? 1 : 0`, whose outcome
- * no processor can predict.
+ * 1 when a sum of two u32 has wrapped. V8 calculates this without a branch, unlike `? 1 : 0`, whose outcome no CPU can
+ * predict.
  */
 function carry(low: number, added: number): number {
   return +(low >>> 0 < added >>> 0);

@@ -75,5 +75,5 @@ function span(input: ByteReader, max: number, out: Int32Array, at: number): void
   input.skip(length);
 }
 
-/** It keeps nothing between calls, so a thread needs one. */
+/** The kernel is stateless, so one instance per thread is enough. */
 export const JS_MAP_RECORDS: MapRecords = new JsMapRecords();

@@ -99,7 +99,7 @@ export class MemberOrder {
   }
 
   /**
-   * The first position in [first, end), counted round the list, whose flag `heard` is this; else `end`. The
+   * The first position in [first, end), wrapping around the list, whose `heard` flag equals `flag`; else `end`. The
    * loop may skip a hundred thousand members, so it makes no calls and is cheap for V8 to optimise.
    */
   #nextWithHeard(flag: number, first: number, end: number): number {
@@ -122,7 +122,7 @@ export class MemberOrder {
     const { sections, u32, u8 } = rows;
     const order = sections.orderOffset >>> 2;
     const self = rows.word(TABLE.selfSlot) - 1;
-    // Members that stay cost no call: there may be a hundred thousand.
+    // The loop makes no call for members that stay, because there may be a hundred thousand.
     for (let position = 0, { live } = rows; position < live; ) {
       const slot = u32[order + position] as number;
       const row = sections.rowsOffset + slot * ROW.stride;

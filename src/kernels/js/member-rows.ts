@@ -20,7 +20,7 @@ export class MemberRows {
   u32!: Uint32Array;
   f64!: Float64Array;
   sections!: MemberTableSections;
-  /** What the journal says about the changes of the present call. Those of the fast path are not listed in OUT. */
+  /** The context of the current call, for the journal. Changes of a fast-path merge are not listed in OUT. */
   nowMs = 0;
   isFastMerge = false;
   accuser = 0;

@@ -314,7 +314,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      // A hearsay process outbids its predecessor's incarnation, so that no late accusation applies to it.
+      // A hearsay process must exceed its predecessor's incarnation, so that no late accusation applies to it.
       if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
@@ -387,9 +387,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the
-   * start if we do not know them yet (we may have heard of the member through one that does not pass them
-   * on). These two alone are not passed on as updates. Returns NEED.none, or what is missing.
+   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the start if
+   * we do not know them yet (we may have heard of the member through one that does not pass them on). A change of only
+   * the layers or the start is not passed on as an update. Returns NEED.none, or what is missing.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -497,7 +497,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     }
   }
 
-  /** True when another leap (precedence.ts) was accepted a moment ago. */
+  /** True when another large jump of an incarnation (a leap, see precedence.ts) was accepted a moment ago. */
   #isLeapTooSoon(nowMs: number): boolean {
     return nowMs < (this.#rows.f64[TABLE.leapMs >>> 3] as number);
   }
@@ -539,8 +539,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // Under overload all members announce pauses. Only their watchers need that, and heartbeats bring it. A member
-    // of another profile sends none, so its level is forged, and has to reach it to be refuted.
+    // Under overload all members announce pauses. Only their ring neighbours need the pause level, and heartbeats bring
+    // it to them, so it is not gossiped. A member of another profile announces no level. A level about it is forged,
+    // and must be gossiped so that the member can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);

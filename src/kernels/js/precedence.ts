@@ -59,8 +59,8 @@ export function isStaleUpdate(knownIncarnation: number, newIncarnation: number):
 
 /**
  * Decides about the update that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
- * knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Both arrive in the same message; the sender of the update
- * decides which of them it becomes.
+ * knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Dead and left arrive as the same type of message, and
+ * its sender determines which status it means.
  */
 export function supersedes(
   knownStatus: number,
@@ -92,10 +92,10 @@ export function supersedes(
     case STATUS.dead:
     case STATUS.left:
       if (newIncarnation < knownIncarnation) return PRECEDENCE.ignore;
-      // A member that was declared dead may in fact have left, or an operator may give it up. No other
-      // updates replaces "dead" at the same incarnation.
+      // A member that was declared dead may in fact have left, or an operator may give it up. No other update replaces
+      // "dead" at the same incarnation.
       if (knownStatus === STATUS.dead) {
-        // It has come back and died again. A late update about its return must not bring it back (§19.23).
+        // The member has come back and died again. A late update about its return must not revive it (§19.23).
         const isLater = newIncarnation > knownIncarnation && (updateFlags & UPDATE_FLAG.extended) !== 0;
         return newStatus === STATUS.left || isLater ? PRECEDENCE.accept : PRECEDENCE.ignore;
       }
@@ -116,7 +116,8 @@ export function refutingIncarnation(ownIncarnation: number, accusedIncarnation: 
 
 /**
  * True when the capability flags of an alive message replace the known ones. They must not come from an earlier
- * incarnation. It must be the first one, or have a higher incarnation or a higher sequence (bits 8..31).
+ * incarnation. They must also be the first flags that we see, or have a higher incarnation or a higher sequence (bits
+ * 8..31).
  */
 export function extSupersedes(
   knownExt: number,
@@ -131,7 +132,7 @@ export function extSupersedes(
 
 /**
  * True when other members know different capability flags of us at our own incarnation, which are not older than ours.
- * It then comes from a previous process of this node. Our own word would never replace it, so we have to refute it.
+ * Those flags come from a previous process of this node. Our own flags would never replace them, so we have to refute.
  */
 export function extContradicts(ownExt: number, claimedExt: number): boolean {
   if (ownExt === 0 || claimedExt === 0 || claimedExt === ownExt) return false;
@@ -146,7 +147,7 @@ export function layersContradict(ownExt: number, ownLayers: number, claimedLayer
   return ownExt !== 0 && claimedLayers !== 0 && claimedLayers !== ownLayers;
 }
 
-/** True when two starts belong to different processes of a member. 0 is an unknown start, which proves nothing. */
+/** True when two start times belong to different processes of a member. 0 is an unknown start, which proves nothing. */
 export function areDifferentBoots(startMs: number, otherMs: number): boolean {
   return startMs !== 0 && otherMs !== 0 && startMs !== otherMs;
 }

@@ -101,8 +101,8 @@ export class ProfileDraft {
   }
 
   /**
-   * Keeps what a relay has left out: memberlist passes on no layers (`hasExt` is false), and older releases
-   * of hearsay pass on no start.
+   * Keeps the details that a forwarding member has left out: memberlist passes on no layers (`hasExt` is false), and
+   * older releases of hearsay pass on no start.
    */
   keepDetails(profileId: number, hasExt: boolean): void {
     const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;

@@ -3,7 +3,7 @@ import { memberTableSections } from '../arenas/member-table.ts';
 import type { Arena } from '../contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from '../layout.ts';
 
-/** Of a row's status word: without the flags that programs do not see. */
+/** The mask of a row's status word that removes the flags that programs do not see. */
 const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
 /** Names and profiles are shorter than a block. The mask bounds a length that another thread is writing. */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
@@ -111,8 +111,8 @@ export class RowCopier {
   }
 
   /**
-   * Those of the slots whose rows differ from their `copies`. The loop makes no calls, because it also runs
-   * right after a join, before V8 has optimised anything.
+   * The slots whose rows differ from their `copies`. The loop makes no calls, because it also runs right after a join,
+   * before V8 has optimised anything.
    */
   changed(slots: ArrayLike<number>, copies: readonly (CopyAt | undefined)[]): number[] {
     const { table } = this;

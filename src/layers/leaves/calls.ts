@@ -86,7 +86,7 @@ export class Calls {
     return this.#last;
   }
 
-  /** `question` is the Asker's form: subject u8 | timeout u32 | fields. */
+  /** `requestId` is the request in the Asker's form: subject u8 | timeout u32 | fields. */
   #send(to: string, id: number, requestId: Uint8Array): boolean {
     const body = concatBytes([Uint8Array.of(CORE.ask), words(id), requestId.subarray(0, 1), requestId.subarray(5)]);
     const member = this.#port.find(to);

@@ -95,8 +95,8 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
 }
 
 /**
- * Frames travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of a request
- * or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
+ * Frames travel in parts and are delivered reliably (LeafChannel). Their first byte is one of these, the next four the
+ * number of a request or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
  */
 export const FRAME = {
   /** A leaf's broadcast: id (two words) | data. */
@@ -152,7 +152,7 @@ export function textField(text: string): Uint8Array {
   return new ByteWriter(2 + bytes.length).text(bytes).finish();
 }
 
-/** What core members say to each other. The numbers are above those of Leaf. */
+/** What core members say to each other. The numbers are above those of LEAF_MESSAGE. */
 export const CORE = {
   /** Request u32 | subject u8 | fields. */
   ask: 32,

@@ -101,7 +101,9 @@ export function scaledProbeIntervalMs(probeIntervalMs: number, score: number): n
   return probeIntervalMs * (score + 1);
 }
 
-/** When a relay gives up and sends a nack: early enough that the prober still counts it (Lifeguard §3.1). */
+/**
+ * When an indirect prober gives up and sends a nack: early enough that the requester still counts it (Lifeguard §3.1).
+ */
 export function nackDelayMs(probeTimeoutMs: number): number {
   return Math.floor(probeTimeoutMs * 0.8);
 }

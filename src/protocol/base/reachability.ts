@@ -55,7 +55,7 @@ export class Reachability {
   }
 
   /**
-   * A probe of ours was answered by packet, with an ack or a relay's nack. Members that have forgotten us
+   * A probe of ours was answered by packet, with an ack or an indirect prober's nack. Members that have forgotten us
    * answer to the source address.
    */
   onPacketAck(): void {

@@ -7,7 +7,7 @@ export const HEARTBEAT = 0;
 export interface Waiting {
   /** An ack came. `ext` has its capability flags, 0 = none. `payload` is a view of its payload. */
   onAck(nowMs: number, ext: number, payload: Uint8Array): void;
-  /** A relay reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
+  /** An indirect prober reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
   onNack(nowMs: number, evidence: number): void;
   /** Our own ping came back to us, so the address to which we sent it is one of ours. */
   onEcho?(nowMs: number): void;

@@ -111,7 +111,7 @@ export class DirectUpdates {
 }
 
 /**
- * Maximum number of packets in answer to one datagram. An honest datagram carries one request and gets an
- * ack, or from a relay a nack and a late ack.
+ * Maximum number of packets in answer to one datagram. An honest datagram carries one request and gets an ack, or, for
+ * an indirect ping, a nack and a late ack.
  */
 export const ANSWERS_MAX = 3;

@@ -7,9 +7,9 @@ const ROUND_TRIP_MAX_MS = 1000;
 const LASTING_SAMPLES = 8;
 
 /**
- * The member with the longest round trip, if that is too long for the fixed timeouts of the fast profile
- * (protocol §24.11). All timeouts allow for it, because any member may be asked to relay a probe. The prober
- * measures it again in each period, and one quick answer ends the allowance.
+ * The member with the longest round trip, if that is too long for the fixed timeouts of the fast profile (protocol
+ * §24.11). All timeouts allow for it, because any member may be asked for an indirect probe. The prober measures it
+ * again in each period, and one quick answer ends the allowance.
  */
 export class FarthestMember {
   readonly #members: TableView;
