@@ -11,15 +11,16 @@ import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /**
- * A handoff waits this long for an alarm's handler, ms. Nobody waits for its result, and it runs again at the next owner.
- * A host whose probe of the store has hung for 4 s must still have its shards back within 5 s.
+ * A handoff waits this long for an alarm's handler, ms. No caller waits for the handler's result, and the alarm runs
+ * again at the next owner. The time is short because a host whose probe of the store has hung for 4 s must still have
+ * its shards back within 5 s.
  */
 const ALARM_GRACE_MS = 500;
 
 /** What the shards of one host share. */
 export interface ActorHost extends MethodHost {
   readonly clock: ShardClock;
-  /** For methods. */
+  /** Limits the time of methods. */
   readonly deadline: Deadline;
   /** An id that no other run of a method in the cluster has. */
   nextRun(): string;
@@ -33,15 +34,18 @@ interface Mailbox {
   size: number;
   /** The run of the method that has the turn. */
   run: Run | undefined;
-  /** The calls that wait for the turn, the oldest first. One that gets a refusal ends without it. */
+  /** The calls that wait for their turn, the oldest first. A call that is woken with a refusal ends without running. */
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
-  /** Of the latest call that has succeeded. */
+  /** The answer of the latest call that has succeeded. */
   answer: string | undefined;
   /** Set while an alarm's handler has the turn. Ends its run without a change. */
   interrupt?: (() => void) | undefined;
 }
 
-/** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
+/**
+ * The actors of an open shard. The methods of one key run one at a time, and a method may run while the commit of the
+ * previous one is in flight.
+ */
 export class ActorShard {
   readonly states: States;
   readonly #host: ActorHost;
@@ -72,7 +76,9 @@ export class ActorShard {
     return running;
   }
 
-  /** Sends the waiting calls back, so that a handoff waits for one method of each key and not for its backlog. */
+  /**
+   * Redirects the waiting calls, so that a handoff waits only for the running method of each key, not for its backlog.
+   */
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
@@ -141,12 +147,12 @@ export class ActorShard {
       outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
       // The handler was aborted, which is no failure of its own.
       if (outcome.failure && this.#isClosed) throw MOVED;
-      // A host that knows no alarms leaves the alarm behind when it deletes an actor.
+      // A host without alarm support leaves the alarm behind when it deletes an actor.
       if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
-      // The state cannot be read. Each waiting call would take a timeout of its own to find that out.
+      // The state cannot be read. Refuse the waiting calls now, or each would wait for its own timeout.
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
@@ -172,7 +178,7 @@ export class ActorShard {
   }
 }
 
-/** Throws a fault of the program. */
+/** Encodes a refusal as an answer, and rethrows any other error of the program. */
 function answerOf(error: unknown): Answer {
   if (error instanceof Refusal) return error === MOVED ? REDIRECT : encodeRefusal(error);
   if (isCallRefused(error)) return encodeCallRefused(error);

@@ -1,14 +1,15 @@
-// Which method makes a call. The call waits until that method's state is confirmed, and names it against cycles.
+// Tracks which method makes a call. The call waits until the state of that method is confirmed, and carries the
+// method's identity so that call cycles can be detected.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Run } from './run.ts';
 import type { Frame } from './wire.ts';
 
 const NONE: readonly Frame[] = [];
-/** It slows all promises of a process from its first use on, so synchronous methods do without it. */
+/** AsyncLocalStorage slows all promises of a process from its first use on, so synchronous methods avoid it. */
 const storage = new AsyncLocalStorage<Run>();
 /** Functions without `async` that have returned a promise. */
 const returnsPromise = new WeakSet<object>();
-/** The runs in which such a function did so first. Their later calls cannot be told from others. */
+/** The runs in which such a function first returned a promise. Their later calls cannot be attributed to them. */
 const untracked = new Set<Run>();
 let synchronous: Run | undefined;
 
@@ -20,7 +21,7 @@ export function currentChain(): readonly Frame[] {
 /** What a call that is made now must wait for. It rejects when the call must not be made. */
 export function outputGate(): Promise<unknown> | undefined {
   const run = synchronous ?? storage.getStore();
-  // One that hangs beyond its timeout must not hold up all calls of the process.
+  // An untracked run that hangs beyond its timeout must not hold up all calls of the process.
   for (const one of untracked) if (one.isOver) untracked.delete(one);
   if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));

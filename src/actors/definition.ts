@@ -22,7 +22,7 @@ const FORMS = {
 
 export type Method = (this: AlarmContext, state: unknown, ...args: unknown[]) => unknown;
 
-/** The checked options of a host. cluster.shards() checks those that it gets. */
+/** The validated options of a host. cluster.shards() validates the options that are passed on to it. */
 export interface Definition {
   readonly name: string;
   readonly init: (key: string) => unknown;

@@ -3,8 +3,8 @@ import type { ShardClock } from '../index.ts';
 /** Maximum number of loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
 export const LOADS_MAX = 128;
 /**
- * New loads are refused while one has waited this share of the limit. Otherwise further calls would queue at their
- * callers, and be sent just in time to have an unknown outcome.
+ * New loads are refused while a queued load has waited this fraction of the time limit. Otherwise further calls would
+ * queue at their callers, and be sent so close to their timeout that their outcome is unknown.
  */
 const OVERLOAD_SHARE = 0.25;
 
@@ -13,7 +13,7 @@ interface Waiter {
   end(hasTurn: boolean): void;
 }
 
-/** Gives the loads of one host their turns. Calls go before alarms, so that a burst of alarms refuses no call. */
+/** Limits the concurrent loads of one host. Calls go before alarms, so that a burst of alarms gets no call refused. */
 export class LoadQueue {
   readonly #clock: ShardClock;
   readonly #limitMs: number;

@@ -4,7 +4,10 @@ import type { ShardConflict } from '../index.ts';
 import { bytesOf, textOf } from '../util/bytes.ts';
 import type { StoredActor, StoredAlarm } from './store.ts';
 
-/** The most that a handoff can move. A write beyond it is refused, or a drain would lose the whole shard. */
+/**
+ * The largest shard that a handoff can move, bytes. A write beyond this size is refused, because a drain would
+ * otherwise lose the whole shard.
+ */
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A packed shard is this line, then `key as JSON, tab, version, tab, state` for each actor. An alarm is such a line
@@ -17,8 +20,8 @@ const NEWLINE = 10;
 const QUOTE = 34;
 
 /**
- * Keeps the actors of both copies. Where both have a key, the winner's stays and the other is reported. After
- * a common history a key that only the loser has may have been deleted, so it is reported too.
+ * Keeps the actors of both copies. Where both have a key, the winner's actor stays and the loser's is reported as lost.
+ * If the copies have a common history, a key that only the loser has may have been deleted, so it is reported too.
  */
 export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Uint8Array {
   const kept = unpack(winner);

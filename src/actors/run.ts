@@ -9,19 +9,19 @@ const REJECTION_PAUSE_MS = 10;
 
 /** One run of a method. */
 export class Run {
-  /** No other run in the cluster has it. */
+  /** Unique among all runs in the cluster. */
   readonly id: string;
-  /** The methods that wait for it, and itself last. */
+  /** The methods that wait for this run, followed by the run itself. */
   readonly chain: readonly Frame[];
   /** Set once the state was read. */
   session: Session | undefined;
-  /** It has given up its turn. */
+  /** The run has passed its turn to the next call. */
   isOver = false;
   deletes = false;
   /** The actor's alarm, as the method has left it so far. */
   alarm: StoredAlarm | undefined;
   readonly #clock: ShardClock;
-  /** The call without an answer, and the method while its promise is pending, even after its timeout. */
+  /** One hold for the unanswered call, and one while the method's promise is pending, even after its timeout. */
   #holds = 1;
   #confirmation: Promise<void> | undefined;
   #abort: AbortController | undefined;

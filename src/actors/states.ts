@@ -2,9 +2,12 @@ import type { StoredActor } from './store.ts';
 
 /** The states of one shard as one call sees them. Its methods throw or reject with a Refusal. */
 export interface Session {
-  /** Calls are loaded before alarms. */
+  /** Loads for calls take priority over loads for alarms. */
   read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined>;
-  /** undefined deletes the key. Behind a backlog it is given up at `sendByMs`, while its caller still waits. */
+  /**
+   * undefined deletes the key. A write that is queued behind a backlog fails at `sendByMs`, before its caller times
+   * out.
+   */
   write(key: string, state: StoredActor | undefined, sendByMs: number): void;
   /** Resolves when all that was read and written so far is known to be current and durable. */
   confirm(): Promise<void> | undefined;
@@ -14,7 +17,7 @@ export interface Session {
 export interface States {
   /** The session for a call that starts now. */
   session(): Session | Promise<Session>;
-  /** Another host may have written them. */
+  /** Called when another host may have written the states. */
   distrust?(): void;
   /** The shard has closed. */
   close(): void;

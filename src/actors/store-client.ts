@@ -43,7 +43,7 @@ export class StoreClient {
     this.health = new StoreHealth(port, clock, () => this.#probe());
   }
 
-  /** Rejects unless this host has the store of the others, with their `count`. `shard` must be its own. */
+  /** Rejects unless this host has the same store and `count` as the other hosts. `shard` must belong to this host. */
   verify(shard: number): Promise<void> {
     this.#verification ??= this.#verify(shard).catch((error) => {
       this.#verification = undefined;

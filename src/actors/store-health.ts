@@ -5,10 +5,16 @@ import { errorMessage } from '../util/error-message.ts';
 /** A host whose probes have failed for this long gives its shards up, ms. */
 const FAILING_MS = 1000;
 const PROBE_PAUSE_MS = 250;
-/** A host takes shards for this long after a probe, ms. Below FAILING_MS, so an outage for all moves no shard. */
+/**
+ * A successful probe lets a host take shards for this long, ms. It is below FAILING_MS, so that an outage which affects
+ * all hosts moves no shard.
+ */
 const VERIFIED_MS = 500;
 
-/** Tells a store that a host has lost from one that fails only some operations, as with a locked row. */
+/**
+ * Distinguishes a store that this host cannot use at all from one that fails only some operations, as with a locked
+ * row.
+ */
 export class StoreHealth {
   readonly #port: StorePort;
   readonly #clock: ShardClock;
@@ -23,7 +29,7 @@ export class StoreHealth {
     this.#operation = operation;
   }
 
-  /** Whether the store works. The asker waits for the probe, whose result may have expired when it asks again. */
+  /** Whether the store works. The caller waits for the probe, because the result could expire before it asks again. */
   check(): boolean | Promise<boolean> {
     return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();
   }

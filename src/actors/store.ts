@@ -1,6 +1,6 @@
 /** The default of `timeoutMs`. It is below the 5 s that a handoff waits for a running call. */
 export const TIMEOUT_MS = 4000;
-/** The share of its time after which an operation is no longer sent, so that it fails with a known outcome. */
+/** The fraction of its timeout after which an operation is no longer sent, so that it fails with a known outcome. */
 export const SEND_WITHIN = 0.75;
 
 /** The state of one actor, as a store keeps it. */

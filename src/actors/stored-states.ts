@@ -11,7 +11,10 @@ import { MOVED, Refusal } from './wire.ts';
  * unnoticed, and a method whose commit is refused cannot run again.
  */
 const TRUSTED_MS = 1000;
-/** A token that was taken is acquired at most this often, so that one side of a partition makes progress, ms. */
+/**
+ * A token that another host took is reacquired at most once per this interval, so that one side of a partition makes
+ * progress, ms.
+ */
 const CONTENDED_MS = 1000;
 /** A commit takes no further key once its states have this length, so that it ends well within `timeoutMs`. */
 export const COMMIT_CHARACTERS = 4 * 1024 * 1024;
@@ -21,7 +24,7 @@ export interface StoredShard {
   readonly id: number;
   readonly clock: ShardClock;
   readonly idleMs: number;
-  /** Aborts when the shard closes. It must not take the token back from its new owner then. */
+  /** Aborts when the shard closes. From then on, this host must not take the token back from the new owner. */
   readonly signal: AbortSignal;
   /** True while a call of this key has no answer, so its state may be uncommitted. */
   isBusy(key: string): boolean;
@@ -76,7 +79,7 @@ export class StoredStates implements States {
 class Batch {
   readonly changes = new Map<string, StoredActor | undefined>();
   characters = 0;
-  /** Behind a full batch: when the last of its calls gives up. */
+  /** For a batch that is queued behind a full one: when the last of its calls gives up. */
   sendByMs: number | undefined;
   resolve!: () => void;
   reject!: (refusal: Refusal) => void;
@@ -94,7 +97,10 @@ interface Failure {
   readonly isUnknown?: boolean;
 }
 
-/** What is known while no other host acquires the shard. One commit runs at a time, and later calls share the next. */
+/**
+ * The cached states under one fencing token, valid until another host acquires the shard. One commit runs at a time,
+ * and later calls share the next commit.
+ */
 class FencedSession implements Session {
   readonly acquiredMs: number;
   /** When the token was last known to be current. */
@@ -193,8 +199,9 @@ class FencedSession implements Session {
   }
 
   /**
-   * Settles an unknown outcome. A new token keeps the first attempt from arriving late. If it is the next one, no
-   * other host has written since, and the same states can be written again.
+   * Resolves a commit with an unknown outcome. Acquiring a new token fences off the first attempt, in case it arrives
+   * late. If the new token directly follows ours, no other host has written since, and the same states can be written
+   * again.
    */
   async #commitAgain(changes: StateChanges): Promise<boolean> {
     const { store, id, signal } = this.#shard;

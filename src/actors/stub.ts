@@ -12,7 +12,7 @@ import { RESERVED_METHODS } from './definition.ts';
 import type { ActorCallOptions } from './types.ts';
 import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
 
-/** Above the limit of a method and that of a commit together, so the caller hears which one has hung. */
+/** Longer than the timeouts of a method and of a commit together, so the caller learns which of them has hung, ms. */
 const CALL_TIMEOUT_MS = 10_000;
 /** Maximum number of methods whose options are kept. */
 const METHODS_MAX = 1024;
@@ -86,7 +86,10 @@ export class Stubs {
   }
 }
 
-/** The target of a stub. What inspection and comparison see has symbols as keys, because names are methods. */
+/**
+ * The proxy target of a stub. The properties for inspection and comparison have symbol keys, because string keys are
+ * method names.
+ */
 class ActorStub {
   static readonly handler: ProxyHandler<ActorStub> = {
     get: (stub, property) =>

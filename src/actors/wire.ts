@@ -23,10 +23,10 @@ export interface Request {
   readonly chain: readonly Frame[];
 }
 
-/** The call of an alarm's handler. It is known by its identity, so no other member can make it. */
+/** The request that runs an alarm's handler. It is recognized by object identity, so no other member can send it. */
 export const ALARM: Request = { method: 'alarm', args: [], timeoutMs: 0, chain: [] };
 
-/** An outcome that hearsay reports, unlike an exception of the program, which travels as that of `answer`. */
+/** A failure that hearsay itself reports. An exception of the program travels as an exception of `answer` instead. */
 export class Refusal {
   readonly code: ErrorCode;
   readonly message: string;

@@ -54,9 +54,9 @@ export interface LinkStats {
 }
 
 /**
- * Requests and replies between members, over one link per caller and receiver. Messages have a second one, because
- * their receipts must not wait for the other program. A request runs at most once. Everything that one turn of the event
- * loop produces for a link leaves together, unless it is long.
+ * Requests and replies between members, over one link per pair of caller and receiver. Messages use a second link,
+ * because their receipts must not wait for the other program. A request runs at most once. Everything that one turn of
+ * the event loop produces for a link leaves together, unless it is long.
  */
 export class Calls {
   readonly #host: CallsPort;
@@ -81,7 +81,7 @@ export class Calls {
   /** Bytes that have arrived since the last flush. */
   #arrivedBytes = 0;
   #cancelSweep: (() => void) | undefined;
-  /** Why no more requests are taken. */
+  /** Once set, new requests fail with this reason. */
   #ending: string | undefined;
   #onQuiet: (() => void) | undefined;
 
@@ -121,7 +121,7 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
-    // In a long turn the other side would be idle until its end, and then this one.
+    // Flush early. Otherwise, in a long turn of the event loop, the two sides would take turns being idle.
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
@@ -287,7 +287,7 @@ export class Calls {
   #onOpened(id: number, member: string, address: Address): void {
     const host = this.#host;
     if (id > 0) {
-      // We have closed it while the engine was handing it over.
+      // We closed the link while the engine was handing it over.
       host.drive([{ kind: 'close', id }]);
       return;
     }
@@ -383,7 +383,7 @@ export class Calls {
       }
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
-    // Nothing that begins on an idle link can time out sooner.
+    // A request that starts on an idle link cannot time out sooner than LINK_TIMEOUT_MS.
     const pauseMs = this.#current.every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
     this.#cancelSweep = this.#current.length > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
     this.#onQuiet?.();

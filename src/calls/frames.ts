@@ -29,7 +29,10 @@ export const FRAME_HEAD_BYTES = 10;
 export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;
-/** A record of this length ends with its frame. The receiver can then begin its work while the next one is sent. */
+/**
+ * A record that has reached this length ends with its current frame, so that the receiver can start work while the next
+ * record is sent, bytes.
+ */
 export const FULL_RECORD_BYTES = 32 * 1024;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);

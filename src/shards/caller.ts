@@ -11,7 +11,7 @@ import { decodeThrown, remoteError } from './remote-error.ts';
 /** Memory limit for the unfinished calls of one name, and the overhead counted per call, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
 const CALL_COST_BYTES = 1024;
-/** A call follows this many hints at once. Then it pauses before each try, for twice as long each time. */
+/** A call follows this many redirect hints without delay. Further tries back off exponentially in this range, ms. */
 const QUICK_TRIES = 2;
 const PAUSE_MIN_MS = 5;
 const PAUSE_MAX_MS = 100;
@@ -21,7 +21,7 @@ const TARGET_TRY = 6;
 export interface CallSettings {
   /** 0 is no timeout. */
   readonly timeoutMs: number;
-  /** As JSON. */
+  /** The call's headers, encoded as JSON. */
   readonly headers: Uint8Array | undefined;
   readonly signal: AbortSignal | undefined;
   readonly hooks: CallHooks | undefined;

@@ -11,12 +11,12 @@ import { Takeover } from './takeover.ts';
 
 /** The hosts must be unchanged for this long before the first claim, so that all of them meet first, ms. */
 const STABLE_MS = 1000;
-/** With a quorum, before each claim: the lease of a host that was declared dead must have run out. */
+/** Replaces STABLE_MS with a quorum, and applies to every claim, ms. The lease of a dead host must expire first. */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
-/** A claim that has met an obstacle is repeated after a random time, whose mean doubles in this range, ms. */
+/** A claim that could not complete is retried after a random backoff, whose mean doubles in this range, ms. */
 const BACKOFF_MIN_MS = 20;
 const BACKOFF_MAX_MS = 200;
-/** A first claim that has waited this long for a member names it, ms. */
+/** When a first claim has waited this long to hear from a member, a warning names that member, ms. */
 const UNINFORMED_WARNING_MS = 10_000;
 /** A timer may fire a little early. */
 const TIMER_SLACK_MS = 2;
@@ -38,7 +38,7 @@ type Round = ReadonlyMap<Host, readonly Finding[]>;
  * could miss a copy that moves between two hosts while they are asked.
  */
 export class Claims {
-  /** Where the shards that this host lacks were seen last. */
+  /** The last known owner of each shard that this host lacks. */
   readonly owners = new Map<number, string>();
   /** The copies in doubt, and the shards that this host should have and lacks. */
   readonly wanted = new Set<number>();
@@ -50,7 +50,7 @@ export class Claims {
   #isRunning = false;
   #isReady = false;
   #uninformedMs: number | undefined;
-  /** The time for the next claim, while the hosts are these. */
+  /** The time of the next claim. It applies only while `view` is the current view. */
   #retry: { readonly view: View; readonly atMs: number; readonly backoffMs: number } | undefined;
 
   constructor(context: Context, copies: Copies, port: ClaimPort) {
@@ -101,15 +101,15 @@ export class Claims {
   }
 
   /**
-   * Answers the survey of another host. It waits until its own list is stable, because it may have renewed
-   * the lease of a host for longer than the claimant has.
+   * Answers the survey of another host. The reply waits until this host's list of hosts is stable, because this host
+   * may have renewed some host's lease more recently than the claimant has.
    */
   async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
     const { clock, hosts } = this.#context;
     const { presence } = this.#port;
     const copies = this.#copies;
     presence.observe(generation);
-    // A takeover that is almost due here is awaited too, which is quicker than another survey.
+    // Also wait for a takeover that is almost due here. That is quicker than making the claimant survey again.
     const { untilMs } = this.takeover;
     const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
     if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);
@@ -191,7 +191,7 @@ export class Claims {
       this.#port.presence.learn(reply.fields.generation);
       hosts.learnAll(named);
       for (const { id, copy } of findings) if (copy) this.owners.set(id, host.name);
-      // A host that it knows and we do not may have any shard.
+      // If the reply names a host that we do not know, that host may have any shard.
       if (!isStable || named.some(({ name }) => !view.host(name))) return;
       this.#isReady ||= isReady;
       round.set(host, findings);
@@ -201,7 +201,10 @@ export class Claims {
     return round.size === others.length && hosts.view === view && isPresent ? round : undefined;
   }
 
-  /** Gives up the shards of which another host has a copy. Returns true when one of them is undecided. */
+  /**
+   * Removes from the claim the shards of which another host has a copy. Returns true when the ownership of one of them
+   * is still undecided.
+   */
   #judge(round: Round, versions: ReadonlyMap<number, number>): boolean {
     const copies = this.#copies;
     let isContended = false;
@@ -230,7 +233,7 @@ export class Claims {
     if (host.version) {
       own.rival = host;
       copies.onChange(own.id);
-      // Version 1 cannot compare them. Within a generation its copy descends from ours, so nothing is lost.
+      // A host of version 1 cannot compare copies. Within a generation its copy descends from ours, so nothing is lost.
     } else if (epoch[0] === own.epoch[0]) copies.remove(own);
     else if (hosts.view.target(own.id)?.name !== port.node) copies.drop(own, 'conflict');
   }

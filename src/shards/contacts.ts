@@ -3,14 +3,14 @@ import type { ShardsPort } from './port.ts';
 
 /** Longest time between two checks of the leases, ms. */
 const TICK_MS = 200;
-/** A lease with less time left was not renewed as usual, ms. */
+/** A lease with less time left than this has missed its regular renewal, ms. */
 const OVERDUE_MS = 750;
 
 export const NOBODY: readonly Quorum[] = [];
 
 /** A lease, as Contacts sees it. */
 export interface Holder {
-  /** Who has to confirm probes. The same array while that does not change. */
+  /** The members that must confirm probes. Returns the same array until they change. */
   quorums(): readonly Quorum[];
   /** Checks the lease. Returns when it runs out. */
   tick(): number;
@@ -22,7 +22,7 @@ export interface Holder {
  */
 export class Contacts {
   readonly #port: ShardsPort;
-  /** With the quorums that the engine knows. */
+  /** Each lease, with the quorums that were last sent to the engine for it. */
   readonly #holders = new Map<Holder, readonly Quorum[]>();
   #confirmations = new Map<string, Confirmation>();
   #cancelTick: (() => void) | undefined;

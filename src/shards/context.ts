@@ -17,13 +17,13 @@ import {
 import type { ShardsPort } from './port.ts';
 import type { ShardCounters } from './types.ts';
 
-/** A control message that is not written within this time is given up, ms. */
+/** A control message that has not been written to its link within this time is cancelled, ms. */
 const UNSENT_MS = 3000;
-/** How often a waiting offer asks whether it is given up, ms. */
+/** Interval at which an unanswered offer checks `isGivenUp`, ms. */
 const OFFER_CHECK_MS = 500;
 /** Longest wait for the reply to a survey or a status request, ms. */
 const POLL_MS = 2500;
-/** Least time between two warnings of one kind, ms. The counters have all cases. */
+/** Minimum interval between two warnings of one kind, ms. The counters still count every occurrence. */
 const WARNING_PAUSE_MS = 10_000;
 
 /** The reply to a control message. `fields` is undefined when the process is no host. */
@@ -32,7 +32,7 @@ export interface Reply<T> {
   readonly fields: T | undefined;
 }
 
-/** What all parts of one member share for one name. */
+/** The state that a member's caller and host share for one name of shards. */
 export class Context {
   readonly name: string;
   readonly encodedName: Uint8Array;
@@ -81,7 +81,7 @@ export class Context {
     this.hosts.learn(this.port.node, record, true);
   }
 
-  /** A timer that ends with the cluster. Then `onStop` is called instead. */
+  /** A timer that is cancelled when the cluster stops. In that case `onStop` is called instead of `run`. */
   after(ms: number, run: () => void, onStop?: () => void): () => void {
     if (this.isStopped) {
       if (onStop) this.clock.soon(onStop);
@@ -104,8 +104,8 @@ export class Context {
   }
 
   /**
-   * Sends a control message, and learns the record in its reply. An offer waits until it `isGivenUp`,
-   * because a large state may travel for long.
+   * Sends a control message, and learns the host record in the reply. An offer has no fixed timeout, because a large
+   * state may take long to transfer. It waits until `isGivenUp` returns true.
    */
   control<T>(
     to: string,
@@ -138,7 +138,7 @@ export class Context {
     return fields;
   }
 
-  /** `kind` says which warnings are alike. */
+  /** Logs a warning. Warnings with the same `kind` share a rate limit. */
   warn(code: WarningCode, kind: string, message: string, fields: object = {}): void {
     const nowMs = this.clock.now();
     if (nowMs - (this.#warnedMs.get(kind) ?? Number.NEGATIVE_INFINITY) < WARNING_PAUSE_MS) return;

@@ -23,7 +23,7 @@ const FAILURES_MAX = 3;
 /** A job that has run for this long resets its count of consecutive failures, ms. */
 const JOB_WORKED_MS = 300_000;
 
-/** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
+/** The callbacks of a host. With `isJob`, the promise of `gain` settles when the job ends, not when the shard opens. */
 export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
   Resolved<Pick<FencedOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
 
@@ -39,7 +39,7 @@ export interface CopyPort {
 class Batch {
   running = 0;
   onIdle: (() => void) | undefined;
-  /** `lose` does not wait for them, so their effects may be missing in the state. */
+  /** The wait for these calls has timed out. `lose` runs anyway, so the state may lack their effects. */
   isCutOff = false;
 }
 
@@ -47,7 +47,7 @@ class Batch {
 interface Activation {
   readonly abort: AbortController;
   value: unknown;
-  /** New calls join this one. */
+  /** The batch that new calls join. */
   batch: Batch;
   hasAnswered: boolean;
   /** Set while a handoff waits for running calls (see Nesting). */
@@ -60,12 +60,12 @@ export class Copy {
   epoch: Epoch;
   lineage: Lineage;
   phase: ShardPhase = 'packed';
-  /** Only while it is not open. */
+  /** Set only while the copy is not open. */
   state: Uint8Array | undefined;
   activation: Activation | undefined;
   /** Another host may serve the shard, so the copy is in doubt, or will be when it is closed. */
   isSuspended = false;
-  /** For a copy in doubt: the host at which a survey has found another. */
+  /** For a copy in doubt: the host at which a survey has found another copy. */
   rival: Host | undefined;
   /** For a copy that this host has created empty: the hosts that it asked, and when, ms since 1970. */
   creation: { readonly view: View; readonly at: number } | undefined;
@@ -73,9 +73,11 @@ export class Copy {
   isBusy = false;
   /** `lose` has failed, so the copy goes on without its state. */
   isStateLost = false;
-  /** `gain` has just failed, and is not repeated yet. */
+  /** `gain` has just failed, and the retry is not due yet. */
   isResting = false;
-  /** Hosts that have refused it. It is then not offered for a while; `stays` counts those backoffs. */
+  /**
+   * Hosts that have refused the copy. `isStaying` is set during the backoff that follows, and `stays` counts backoffs.
+   */
   refusedBy: readonly string[] = [];
   isStaying = false;
   stays = 0;
@@ -87,7 +89,7 @@ export class Copy {
     this.state = state;
   }
 
-  /** Ends a doubt. */
+  /** Takes the copy out of doubt, with a new epoch. */
   revive(epoch: Epoch): void {
     this.epoch = epoch;
     this.phase = 'packed';
@@ -156,7 +158,7 @@ export class Copies {
     return this.#versions.get(id) ?? 0;
   }
 
-  /** Adds a copy, or notes that it has taken in another. */
+  /** Adds a copy, or records that another copy was merged into it. */
   put(copy: Copy): void {
     this.#copies.set(copy.id, copy);
     this.#changed(copy.id);
@@ -169,7 +171,7 @@ export class Copies {
     copy.activation?.abort.abort();
   }
 
-  /** Removes a copy whose state goes nowhere. */
+  /** Removes a copy without handing its state to another host. */
   drop(copy: Copy, reason: ShardLoss['reason']): void {
     if (!this.has(copy)) return;
     this.remove(copy);
@@ -209,7 +211,7 @@ export class Copies {
     this.onChange(copy.id);
   }
 
-  /** The copy has met another, which may have taken its fencing token. */
+  /** Called when a second copy of the shard has turned up, whose host may have acquired the fencing token. */
   distrust({ phase, activation }: Copy): void {
     if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
@@ -224,7 +226,7 @@ export class Copies {
     });
   }
 
-  /** Runs a task, beside which nothing else changes the copy. */
+  /** Runs a task with exclusive access to the copy. */
   async work<T>(copy: Copy, task: () => Promise<T>): Promise<T> {
     copy.isBusy = true;
     const result = await task();
@@ -257,7 +259,7 @@ export class Copies {
     };
     copy.phase = 'opening';
     copy.activation = activation;
-    // Actors hold their calls instead, and run nothing in the background.
+    // Actors need no guard on the signal: their calls are held instead, and they run nothing in the background.
     if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
@@ -286,8 +288,9 @@ export class Copies {
   }
 
   /**
-   * Waits for the running calls of a shard that is handed over. The calls that these make cannot be
-   * recognized, so the shard stays open until they have ended. Then it admits only nested calls.
+   * Waits for the running calls of a shard that is handed over. Calls that are already running are not tracked, so
+   * their nested calls cannot be recognized, and the shard stays open until they have ended. After that it admits only
+   * nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {
     const activation = copy.activation as Activation;
@@ -382,7 +385,7 @@ export class Copies {
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
   }
 
-  /** A simulated process has crashed, and its callbacks live on. */
+  /** For the crash of a simulated process, whose callbacks would otherwise keep running. */
   abortAll(): void {
     for (const { activation } of this.all()) activation?.abort.abort();
   }

@@ -1,7 +1,7 @@
 import type { View } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
 
-/** Comparisons of the map at a time. */
+/** Maximum number of concurrent comparisons of the map of hosts. */
 const COMPARISONS_MAX = 32;
 
 /**
@@ -19,8 +19,8 @@ export class Discovery {
   }
 
   /**
-   * The living members that may have the map of hosts and were not compared with yet, apart from the hosts of
-   * `view`, which a survey asks. It starts these comparisons.
+   * Returns the living members that may have the map of hosts and have not been compared with yet, and starts those
+   * comparisons. The hosts of `view` are left out, because a survey asks them.
    */
   unheard(view: View): readonly string[] {
     const port = this.#port;

@@ -8,7 +8,7 @@ const CHECK_MS = 1000;
 /** The deadlines and the result of a host's drain. */
 export class Drain {
   readonly result: Promise<Drained>;
-  /** The remaining shards are discarded. */
+  /** The drain has timed out, so the remaining shards are discarded. */
   isOverdue = false;
   end!: () => void;
   readonly #context: Context;

@@ -17,7 +17,10 @@ export const SHARD_NAMES_MAX = 1024;
 /** How long an overview waits for the first comparison, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
-/** The handlers of a member that has opened no shards. It notifies hosts that an old record of its name is void. */
+/**
+ * The handlers of a member that has opened no shards. Its reply tells hosts that any host record left by an earlier
+ * process of the same name is obsolete.
+ */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
 }

@@ -9,8 +9,8 @@ const CONGESTED_MS = 2500;
 const CONGESTED_FACTOR = 1.5;
 
 /**
- * How many handoffs run at once. It doubles with each round, so that slow callbacks overlap. It shrinks when
- * they queue behind each other, as on a small database pool, where more of them would only time out.
+ * The number of concurrent handoffs. The window doubles with each round, so that slow callbacks overlap. It shrinks
+ * when handoffs queue behind each other, as on a small database pool, where more concurrency would only cause timeouts.
  */
 export class HandoffWindow {
   size = HANDOFFS_FIRST;

@@ -19,7 +19,7 @@ const SLOW_BYTES_PER_MS = 1000;
 
 /** What handoffs need from their host. */
 export interface HandoffPort {
-  /** `isForAll`: any copy may have to go elsewhere now. */
+  /** Schedules a pass of the host. With `isForAll`, the destination of any copy may have changed. */
   wake(isForAll: boolean): void;
   onHandedOver(id: number, receiver: string): void;
 }
@@ -49,7 +49,7 @@ export class Handoffs {
   /** Queues a copy that should be elsewhere. Returns false when it stays. */
   enqueue(copy: Copy): boolean {
     const receiver = this.#route(copy);
-    // Nobody can open it now, so the receiver keeps it until a claim does.
+    // Without a quorum nobody can open the copy, so the receiver keeps it in doubt until a claim revives it.
     if (receiver?.condition === CONDITION.noQuorum && this.#context.isDraining) this.#copies.suspend(copy);
     (copy.phase === 'doubt' ? receiver?.doubtQueue : receiver?.queue)?.push(copy);
     return receiver !== undefined;
@@ -87,7 +87,7 @@ export class Handoffs {
     return isWanted && receiver.checkReady() ? receiver.queue.pop() : undefined;
   }
 
-  /** Where a copy goes next. One that was closed for its handoff does not count as packed. */
+  /** The next receiver of a copy. A copy that was closed for this handoff does not count as packed. */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;
     if (copy.isStaying || (copy.isSuspended && copy.phase !== 'doubt')) return undefined;
@@ -95,13 +95,13 @@ export class Handoffs {
     if (copy.phase === 'doubt') return this.#receiverOf(copy.rival && hosts.view.host(copy.rival.name));
     const receiver =
       isPacked && this.#copies.isFailing ? this.#successor(copy) : this.#receiverOf(hosts.view.target(copy.id));
-    // An open shard serves while it waits for its receiver, and a closed one would not.
+    // An open shard keeps serving while it waits for its receiver. A packed one would be unavailable meanwhile.
     if (!receiver || !isPacked || receiver.condition === CONDITION.good) return receiver;
     receiver.checkReady();
     return undefined;
   }
 
-  /** The first of the hosts in the best condition that have not turned this copy down. */
+  /** Among the hosts that have not refused this copy, the highest-ranked one in the best condition. */
   #successor({ id, refusedBy }: Copy): Receiver | undefined {
     const { view } = this.#context.hosts;
     let best: Receiver | undefined;
@@ -145,7 +145,7 @@ export class Handoffs {
     this.#port.onHandedOver(copy.id, receiver.host.name);
   }
 
-  /** Offers a closed copy until the receiver has accepted it, or is given up. */
+  /** Offers a closed copy until the receiver accepts it or the handoff is abandoned. */
   async #deliver(copy: Copy, receiver: Receiver, wasPacked: boolean): Promise<boolean> {
     const context = this.#context;
     const copies = this.#copies;
@@ -158,7 +158,7 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
-      // The rival may be offering its copy to this host, which refuses that for as long as this one is busy.
+      // The rival may be offering its own copy to this host, and that offer is refused while our copy is busy.
       else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);

@@ -4,14 +4,14 @@ import type { HostLosses } from './types.ts';
 
 /** A host that is gone is remembered for this long, ms. It is also the highest `takeoverMs`. */
 export const TAKEOVER_MS_MAX = 3_600_000;
-/** Maximum number of them that are remembered after the map has dropped their records. */
+/** Maximum number of departed hosts that are remembered after the map has dropped their records. */
 const DEPARTURES_MAX = 1024;
 
 /** A host that is no longer living. */
 export interface Departure {
   readonly host: Host;
   readonly atMs: number;
-  /** The hosts just before; undefined when this member has never seen it alive. */
+  /** The hosts just before the departure; undefined when this member has never seen the departed host alive. */
   readonly before: readonly Host[] | undefined;
   readonly hasEnded: boolean;
 }
@@ -58,7 +58,9 @@ export class HostList {
     return [...this.#losses.values()];
   }
 
-  /** `isFirstHand`: the running process has just sent it, so it wins even if its clock went back. */
+  /**
+   * With `isFirstHand`, the record comes directly from the running process, so it wins even if that clock went back.
+   */
   learn(member: string, record: HostRecord, isFirstHand: boolean): void {
     const known = this.#records.get(member);
     if (member === this.#port.node && !isFirstHand) return;
@@ -82,7 +84,7 @@ export class HostList {
       if (this.#port.member(host.name)) this.learn(host.name, recordOf(host) as HostRecord, false);
   }
 
-  /** The hosts for a member whose view has this digest: none when it is ours. */
+  /** The hosts to send to a member whose view has this digest. Empty when the digest equals ours. */
   differingFrom(digest: number): readonly Host[] {
     return digest === this.view.digest ? [] : this.view.all;
   }
@@ -95,7 +97,7 @@ export class HostList {
     this.#changed();
   }
 
-  /** True when this process will not come back, or is forgotten. */
+  /** True when the process with this boot id will not come back, or has been forgotten. */
   hasEnded(member: string, bootId: number): boolean {
     if (this.#isStale) this.#refresh();
     return this.#records.get(member)?.life !== bootId || this.#departures.get(member)?.hasEnded === true;

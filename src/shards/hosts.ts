@@ -22,20 +22,21 @@ export interface HostRecord {
   readonly since: number;
   readonly count: number;
   readonly version?: number;
-  /** Counts the records of this process. */
+  /** Incremented with each new record of this process. */
   readonly revision?: number;
   /** Not 0 while it leaves the shards to others (see Standby). */
   readonly warmUpMs?: number;
-  /**
-   * When it gave up a singleton that kept failing. It then queues as if it had become a host at that time.
-   */
+  /** When the host gave up a singleton that kept failing. It then queues as if it had become a host at that time. */
   readonly failedAt?: number;
-  /** Number of states that it has discarded, and when it last did. */
+  /** Number of states that the host has discarded, and the time of the latest loss. */
   readonly lost?: number;
   readonly lostAt?: number;
   /** For actors: see STORAGE. */
   readonly storage?: number;
-  /** 1 once its storage has differed. It also drains, so hosts that ignore these two fields give it nothing. */
+  /**
+   * 1 once the host's storage has differed from that of the others. Such a host also drains, so that hosts which ignore
+   * `storage` and `excluded` give it no shards.
+   */
   readonly excluded?: number;
 }
 
@@ -54,7 +55,7 @@ export interface Host extends HostRecord {
   readonly name: string;
 }
 
-/** The record in a value from the network; undefined when it is none. */
+/** Parses a host record from the network; undefined when the value is not a valid record. */
 export function recordOf(value: unknown): HostRecord | undefined {
   const fields = (value ?? {}) as Record<string, unknown>;
   const { life: bootId, stage, since, count } = fields;
@@ -84,7 +85,7 @@ export function shardOfKey(key: string, count: number): number {
 export class View {
   /** The oldest first. */
   readonly all: readonly Host[];
-  /** Those with the `count` and the storage of the oldest. The others take no part. */
+  /** The hosts whose `count` and storage match those of the oldest host. The others take no part. */
   readonly hosts: readonly Host[];
   /** undefined without hosts. */
   readonly count: number | undefined;

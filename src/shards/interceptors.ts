@@ -3,14 +3,14 @@ import type { CallInterceptor, InterceptedCall } from './types.ts';
 
 /** The interceptors of one member, for all of its shards and singletons. */
 export class Interceptors {
-  /** Replaced and never changed, so a running call keeps its own list. */
+  /** Copy-on-write, so a running call keeps the list that it started with. */
   #all: readonly { readonly intercept: CallInterceptor }[] = [];
 
   get isEmpty(): boolean {
     return this.#all.length === 0;
   }
 
-  /** Returns a function that removes it. */
+  /** Returns a function that removes the interceptor. */
   add(intercept: CallInterceptor): () => void {
     const entry = { intercept };
     this.#all = [...this.#all, entry];
@@ -20,8 +20,8 @@ export class Interceptors {
   }
 
   /**
-   * Runs `last` inside all interceptors, the first outermost. It runs at most once, and its result is the
-   * call's: an interceptor can only delay it, or fail the call by throwing.
+   * Runs `last` inside all interceptors, with the first interceptor outermost. `last` runs at most once, and its result
+   * is the result of the call: an interceptor can only delay the call, or fail it by throwing.
    */
   async around<T>(call: InterceptedCall, last: () => T | PromiseLike<T>, all = this.#all): Promise<T> {
     const [first, ...rest] = all;

@@ -3,15 +3,15 @@ import { type Contacts, type Holder, NOBODY } from './contacts.ts';
 import type { Context } from './context.ts';
 
 /**
- * A host whose timers were late by this much may have been declared dead, ms. It gets as long again to renew
- * its lease.
+ * A host whose timers were late by this much may have been declared dead, ms. It then gets a grace period of the same
+ * length to renew its lease.
  */
 const BLOCKED_MS = 600;
 
 /**
- * Proof that a host is on the side of a quorum. The member list cannot give it: a member that is cut off
- * takes seconds to suspect all others, while they declare it dead within one. Without a quorum the lease
- * needs no confirmation, and lapses only for the time in which the host does not run.
+ * Proof that a host can reach a quorum. The member list cannot prove that: a member that is cut off takes seconds to
+ * suspect all others, while they declare it dead within one second. When no quorum is configured, the lease needs no
+ * confirmation, and lapses only while the host is blocked or paused.
  */
 export class Lease implements Holder {
   /** Number of other hosts that must confirm. */
@@ -53,7 +53,10 @@ export class Lease implements Holder {
     return nowMs >= this.#graceUntilMs;
   }
 
-  /** Until when a host in a lost zone may have renewed its lease: TCP has worked at most until our next probe of it. */
+  /**
+   * The latest time at which a host in a lost zone may have renewed its lease. TCP to that host has worked at most
+   * until the probe after the last one that it confirmed.
+   */
   get lostZoneContactMs(): number {
     return RENEW_MS + Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
   }
@@ -91,8 +94,9 @@ export class Lease implements Holder {
   }
 
   /**
-   * The engine renews on its own, so only this thread's reading extends the lease. A gap in these readings is a lapse,
-   * however fresh the confirmations are: a blocked or paused program loses its right to answer.
+   * The engine sends the probes on its own, but the lease is extended only when this thread reads the confirmations. A
+   * gap between reads is a lapse, however fresh the confirmations are: a blocked or paused program loses its right to
+   * answer.
    */
   #extend(): void {
     const nowMs = this.#context.clock.now();
@@ -107,7 +111,7 @@ export class Lease implements Holder {
     return hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
   }
 
-  /** The time that a quorum has confirmed. */
+  /** The latest time that enough hosts for a quorum have confirmed. */
   get #confirmedMs(): number {
     const latestFirst = this.#others.map((name) => this.#contacts.confirmedMs(name)).sort((a, b) => b - a || 0);
     return latestFirst[this.needed - 1] ?? Number.NEGATIVE_INFINITY;

@@ -62,7 +62,8 @@ export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
 }
 
 function contains(a: Lineage, b: Lineage): boolean {
-  // A full lineage has dropped its oldest generations. It had those of `b` if it has the newest of `b`.
+  // A lineage at its size limit has dropped its oldest generations. If `a` contains the newest generation of `b`, it
+  // also contained the older ones.
   const oldest = a.answered[LINEAGE_MAX - 1]?.[0] ?? 0;
   return b.answered.every(
     ([generation, moves], i) =>

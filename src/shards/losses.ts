@@ -2,7 +2,7 @@ import type { Context } from './context.ts';
 import { STAGE } from './hosts.ts';
 import type { ShardLoss } from './types.ts';
 
-/** Losses are collected for this long, so that one warning has their number, ms. */
+/** Losses are collected for this long, so that a single warning reports their total, ms. */
 const COLLECT_MS = 1000;
 
 const EXPLANATIONS: Readonly<Record<ShardLoss['reason'], string>> = {

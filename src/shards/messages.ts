@@ -29,7 +29,7 @@ export const KEY_LENGTH_MAX = 1024;
 /** Maximum number of bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
 export const PROBLEM_CHARACTERS = 200;
-/** Twice the findings of a survey of all shards. */
+/** Twice the size of the findings in a survey of all shards, bytes. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -58,7 +58,7 @@ export interface Offer {
   readonly what: 'offer';
   /** Counts the offers of the sending process. */
   readonly serial: number;
-  /** The process for which it is meant. */
+  /** The boot id of the process that the offer is meant for. */
   readonly life: number;
   readonly id: number;
   readonly epoch: Epoch;
@@ -75,7 +75,7 @@ export interface StatusRequest {
   readonly digest: number;
   /** The reply lists no copies. */
   readonly isBrief?: boolean;
-  /** It precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
+  /** The request precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
   readonly isPing?: boolean;
 }
 
@@ -84,23 +84,23 @@ export type Control = Survey | Offer | StatusRequest;
 /** What a host knows about one shard. */
 export interface Finding {
   readonly id: number;
-  /** Counts how often the host has got or lost a copy of it. */
+  /** Counts how often the host has gained or lost a copy of the shard. */
   readonly version: number;
   readonly isClaiming: boolean;
-  /** A silent host may have it, and `takeoverMs` is not over. */
+  /** A silent host may have the shard, and `takeoverMs` has not elapsed. */
   readonly isAwaited?: boolean;
   readonly copy?: { readonly phase: ShardPhase; readonly epoch: Epoch };
 }
 
 export interface SurveyReply {
-  /** It has made sure that it knows all hosts, or has the word of a host that has. */
+  /** The replying host has verified that it knows all hosts, or another host that has verified this has told it so. */
   readonly isReady: boolean;
   /** Its list of hosts has not changed for as long as a claim requires. */
   readonly isStable: boolean;
   readonly generation: number;
-  /** Empty when the digest of the survey is its own. */
+  /** Empty when the survey's digest equals that of the replying host. */
   readonly hosts: readonly Host[];
-  /** Shards that it has never had or claimed are left out. */
+  /** Shards that the replying host has never had or claimed are left out. */
   readonly findings: readonly Finding[];
 }
 
@@ -115,10 +115,10 @@ export interface OfferReply {
 export interface StatusReply {
   readonly digest: number;
   readonly hasQuorum: boolean;
-  /** False also while it checks whether it was declared dead. */
+  /** Also false while the host checks whether it was declared dead. */
   readonly isServing?: boolean;
   readonly isFailing?: boolean;
-  /** It suspects a host, whose calls would fail if it declared that one dead. */
+  /** The replying host suspects another host. Calls to the suspect would fail if it were declared dead. */
   readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
   readonly alarmProblem?: string | undefined;

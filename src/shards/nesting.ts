@@ -1,6 +1,6 @@
 /** One run of `answer`. */
 export interface AnswerScope {
-  /** undefined once it has ended. Timers that it has set still see the scope. */
+  /** undefined once `answer` has ended. Timers that `answer` has set still see the scope. */
   priority: number | undefined;
 }
 
@@ -12,9 +12,9 @@ export interface ScopeStorage {
 }
 
 /**
- * Recognizes the calls that an `answer` makes while a handoff waits for it. They carry the start time of that
- * handoff as their priority, and a closing shard admits them unless its own handoff is older. So two handoffs
- * never wait for each other. The storage slows all promises of a process, and is enabled only for that time.
+ * Recognizes the calls that an `answer` makes while a handoff waits for it. They carry the start time of that handoff
+ * as their priority, and a closing shard admits them unless its own handoff is older. So two handoffs never wait for
+ * each other. AsyncLocalStorage slows all promises of a process, so it is enabled only while such an `answer` runs.
  */
 export class Nesting {
   readonly #storage: ScopeStorage;

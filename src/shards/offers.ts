@@ -12,7 +12,7 @@ export interface OfferPort {
   mayServe(): boolean;
 }
 
-/** Takes the copies that other hosts offer. Only here do two copies of a shard become one. */
+/** Receives the copies that other hosts offer. This is the only place where two copies of a shard are reconciled. */
 export class Offers {
   readonly #context: Context;
   readonly #copies: Copies;
@@ -58,7 +58,7 @@ export class Offers {
     const copies = this.#copies;
     const presence = this.#presence;
     const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
-    // Its sender may have given it up, and a claim since then may have revived the sender's copy.
+    // The sender may have abandoned this offer, and a later claim may have revived the sender's copy.
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
     if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
@@ -80,7 +80,9 @@ export class Offers {
     return 'accepted';
   }
 
-  /** Takes the offered copy into this host's own. Resolves with false when that was removed meanwhile. */
+  /**
+   * Reconciles the offered copy with this host's copy. Resolves with false when the local copy was removed meanwhile.
+   */
   async #reconcile(own: Copy, offered: Rival, state: Uint8Array | undefined): Promise<boolean> {
     const copies = this.#copies;
     const { id, epoch, lineage, isSuspended } = own;
@@ -108,7 +110,7 @@ export class Offers {
     own.state = merged ?? winner;
     own.isStateLost = false;
     own.lineage = isOwnKept ? extend(own.lineage, offered.lineage.answered) : extend(offered.lineage, lineage.answered);
-    // The survivor accounts for the original from now on, so a duplicate of that is not merged again.
+    // The surviving copy now includes the original, so a duplicate of the original is not merged again.
     if (savesOriginal) own.lineage = { ...own.lineage, origin: Math.min(lineage.origin, offered.lineage.origin) };
     if (isConflict && loser && !merged) copies.reportLoss({ id, reason: 'conflict', state: loser });
     return true;

@@ -6,7 +6,7 @@ import type { Epoch } from './lineage.ts';
 /** Calls wait this long for a confirmation, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
-/** The low digits of a generation come from its claimant, so the sides of a partition use different ones. */
+/** The low digits of a generation identify its claimant, so the sides of a partition use different generations. */
 const GENERATION_STEP = 65_536;
 /** The high digits are a hybrid logical clock with this resolution, ms. It orders hosts that never met. */
 const GENERATION_MS = 100;
@@ -57,12 +57,12 @@ export class Presence {
     return !this.isConfirmed && this.#hold !== undefined;
   }
 
-  /** Only while it `isHolding`. */
+  /** Call it only while `isHolding` is true. */
   whenDecided(run: () => void): void {
     this.#hold?.waiting.push(run);
   }
 
-  /** Another host has named its generation. */
+  /** Records the generation that another host has reported. */
   learn(generation: number): void {
     if (this.isConfirmed || this.lapses === 0) this.observe(generation);
     else this.generation = Math.max(this.generation, generation);
@@ -97,7 +97,7 @@ export class Presence {
     this.absenceMs = this.#isConfirmed ? absenceMs : this.absenceMs + absenceMs;
     if (!this.#isConfirmed) return;
     this.#isConfirmed = false;
-    // Without a quorum, a host that reaches nobody serves.
+    // When no quorum is configured, a host that reaches nobody keeps serving.
     const expire = (): void => (this.#lease.needed > 0 ? this.endHold(true) : this.#confirm(false));
     this.#hold = { waiting: [], cancel: this.#context.after(HOLD_MS, expire) };
     this.#context.clock.soon(() => void this.#investigate(renewedMs));
@@ -133,13 +133,13 @@ export class Presence {
       const replies = others.map(async ({ name }) => {
         const reply = await context.statusOf(name, 'brief');
         const generation = reply?.generation ?? 0;
-        // A host that has listed this one without interruption cannot have taken part in a claim that excluded it.
+        // A host that has listed us without interruption cannot have taken part in a claim that excluded us.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
         if (isUnchanged && reply.isServing) this.observe(generation);
         else this.learn(generation);
         if (generation !== this.#observed) {
           if (roundOf(generation) >= roundOf(this.#observed)) resolve(true);
-          // Any two quorums share a host. Without one, the word of a host that was not away itself counts.
+          // Any two quorums share a host. Without a quorum, one reply suffices from a host that was not away itself.
         } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
         return reply;
       });

@@ -20,7 +20,7 @@ export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as cons
 export class Receiver {
   readonly host: Host;
   condition: number = CONDITION.good;
-  /** Copies that wait for their turn. Those in doubt need no receiver that is ready. */
+  /** Copies that wait for their handoff. Copies in doubt do not need the receiver to be ready. */
   queue: Copy[] = [];
   doubtQueue: Copy[] = [];
   running = 0;
@@ -45,7 +45,7 @@ export class Receiver {
     return view.host(this.host.name)?.life === this.host.life;
   }
 
-  /** True when it has just said that it takes shards. Otherwise it is asked. */
+  /** True when the receiver has recently confirmed that it takes shards. Otherwise this pings it. */
   checkReady(): boolean {
     const { clock, port } = this.#context;
     if (clock.now() - this.#readyMs < FRESH_MS) return port.member(this.host.name)?.isSuspect === false;
@@ -53,7 +53,7 @@ export class Receiver {
     return false;
   }
 
-  /** False while a receiver that is failing is left alone. */
+  /** False while a failing receiver waits for its next trial. */
   get isWorthTrying(): boolean {
     return this.condition !== CONDITION.failing || this.#isTrialDue;
   }

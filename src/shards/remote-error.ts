@@ -40,7 +40,7 @@ export function decodeThrown(json: Uint8Array, member: string): RemoteError {
   return remoteError(jsonOf(json) ?? {}, member);
 }
 
-/** Without a stack of the owner it has no frames, because ours would mislead. */
+/** If the owner sent no stack, the error has no stack frames, because the local ones would mislead. */
 export function remoteError({ message, name, code, stack }: Fields, member: string): RemoteError {
   const error = new Error(typeof message === 'string' ? message : '');
   if (typeof name === 'string') error.name = name;

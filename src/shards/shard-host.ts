@@ -24,7 +24,7 @@ import { Standby } from './standby.ts';
 import { isSameStorage, STORAGE, storageDifference } from './storage.ts';
 import type { Drained, ShardLoss } from './types.ts';
 
-/** Calls of `gain` at a time, for shards that no other host offers. */
+/** Maximum number of concurrent calls of `gain` for shards that no other host offers. */
 const OPENINGS_MAX = 32;
 /** Delay before a quorum without a spare host is reported, ms. Every cold start is briefly in that state. */
 const NO_SPARE_MS = 30_000;
@@ -45,8 +45,8 @@ export interface SharedByHosts {
 }
 
 /**
- * One member as a host of one name. It compares what it has with what it should have: for one shard when that
- * has changed, and for all when the hosts have.
+ * One member's role as a host for one name. It reconciles the shards that it has with those that it should have: a
+ * single shard when that shard has changed, and all shards when the hosts have changed.
  */
 export class ShardHost {
   readonly copies: Copies;
@@ -62,7 +62,7 @@ export class ShardHost {
   readonly #lease: Lease;
   readonly #presence: Presence;
   #changed = new Set<number>();
-  /** What all shards were last compared with; undefined when that is due again. */
+  /** The inputs of the last pass over all shards; undefined when another full pass is due. */
   #basis: { readonly view: View; readonly isFailing: boolean; readonly discard: string | undefined } | undefined;
   #toOpen: Copy[] = [];
   #openings = 0;
@@ -71,7 +71,7 @@ export class ShardHost {
   #hadQuorum = false;
   #isMismatchReported = false;
   #cancelSpareWarning: (() => void) | undefined;
-  /** How its storage differs from that of the others. */
+  /** How this host's storage differs from that of the other hosts. */
   #exclusion: string | undefined;
   #drain: Drain | undefined;
 
@@ -135,7 +135,7 @@ export class ShardHost {
     return !hosts.view.hosts.some(({ name, stage }) => name !== port.node && stage === STAGE.host);
   }
 
-  /** It waits for its `minUptimeMs` or its store, while other hosts have the shards. */
+  /** This host waits for its `minUptimeMs` or its store, while other hosts have the shards. */
   get isWarming(): boolean {
     const { hosts, port } = this.#context;
     return hosts.view.warming.some(({ name }) => name === port.node);
@@ -151,7 +151,7 @@ export class ShardHost {
     return Math.max(clock.wallMs(), ...hosts.view.all.map((host) => queuedAt(host) + 1));
   }
 
-  /** Runs a call, or says where to try. */
+  /** Runs a call, or replies with the host to try next. */
   call(from: string, call: ParsedCall, reply: (result: Uint8Array) => void): void {
     const id = shardOfKey(call.key, this.#context.record.count);
     const copy = this.copies.get(id);
@@ -201,7 +201,7 @@ export class ShardHost {
     };
   }
 
-  /** A host of an earlier release names no storage. Only without a store does it hand shards over with a state. */
+  /** A host of an earlier release does not announce its storage. Its offers carry a state only if it has no store. */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
     if (!sender.storage && !isDoubt && sender.since < record.since)
@@ -238,9 +238,9 @@ export class ShardHost {
   }
 
   /**
-   * True for a copy that was created in the absence of its target, which is back and likely has the original.
-   * It answers no more calls, because these would conflict. With a store they cannot, so it does answer while its
-   * handoff waits for running calls, which may call it.
+   * True for a copy that was created while its target was absent, when the target is back and likely has the original.
+   * Such a copy answers no more calls, because they would conflict with the original. With a store, calls cannot
+   * conflict, so the copy does answer while its handoff waits for running calls, which may make nested calls to it.
    */
   #isStandIn({ id, creation, isStaying, activation }: Copy): boolean {
     const { view } = this.#context.hosts;
@@ -309,7 +309,7 @@ export class ShardHost {
     }
   }
 
-  /** Why no other host will take the copies of this one. */
+  /** The reason to discard this host's copies, if no other host will take them. */
   #whyDiscard(): ShardLoss['reason'] | undefined {
     if (this.#drain?.isOverdue) return 'timeout';
     if (this.#exclusion) return 'lastHost';
@@ -317,7 +317,7 @@ export class ShardHost {
     return this.#waitsUntil(this.claims.takeover.untilMs) ? undefined : 'lastHost';
   }
 
-  /** Plans a pass for a time that is still to come. Returns false when it has come. */
+  /** Schedules a pass for `dueMs`. Returns false when that time has already passed. */
   #waitsUntil(dueMs: number): boolean {
     const leftMs = Math.ceil(dueMs - this.#context.clock.now());
     if (leftMs > 0 && Number.isFinite(leftMs)) this.#cancelTimer = this.#context.after(leftMs, () => this.#wake());

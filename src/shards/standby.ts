@@ -5,14 +5,14 @@ import { PROBLEM_CHARACTERS } from './messages.ts';
 import { STORAGE } from './storage.ts';
 
 /**
- * Why a host leaves the shards to others while there are any: it has just started, or its store fails. Both are
- * announced as `warmUpMs`, so that hosts of earlier releases choose the same targets.
+ * The reasons for a host to leave the shards to other hosts, if there are any: it has just started, or its store is
+ * failing. Both are announced as `warmUpMs`, so that hosts of earlier releases choose the same targets.
  */
 export class Standby implements StorePort {
   storeError: string | undefined;
   /** undefined until the store has been used. */
   storeLatency: LatencyRecorder | undefined;
-  /** Its `minUptimeMs` until that is over, then 0. */
+  /** The host's `minUptimeMs` until that time has elapsed, then 0. */
   warmUpMs: number;
   readonly #context: Context;
 

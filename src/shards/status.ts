@@ -6,14 +6,17 @@ import type { ShardHostStatus, ShardsStatus } from './types.ts';
 /** A loss is shown for this long, ms. */
 const LOSS_SHOWN_MS = 600_000;
 
-/** Asks all hosts what they have. It asks once more if the hosts change meanwhile, because handoffs begin at once. */
+/**
+ * Asks all hosts for their status. Asks once more if the hosts change meanwhile, because such a change starts handoffs
+ * at once.
+ */
 export async function surveyStatus(context: Context, isRepeated = false): Promise<ShardsStatus> {
   const { view } = context.hosts;
   const replies = await Promise.all(view.all.map(({ name }) => context.statusOf(name, 'full')));
   if (context.hosts.view !== view && !isRepeated) return surveyStatus(context, true);
   const failing = new Set(view.all.filter((_, i) => replies[i]?.isFailing).map(({ name }) => name));
   const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i], failing));
-  // Without hosts, the last one tells whether the name has failed or was shut down.
+  // When no host is left, the stage of the last host tells whether the shards have failed or were shut down.
   const last = context.hosts.departures.findLast(({ host }) => host.stage !== STAGE.caller)?.host;
   const count = view.count ?? last?.count;
   const size = count === SINGLETON ? 1 : (count ?? 0);

@@ -1,6 +1,6 @@
 // Where a host of actors keeps their state. Hosts that disagree would each serve a part of the actors as new.
 
-/** Values of `storage` in a record. A higher value is a store too, and is its identity. */
+/** Values of `storage` in a record. A value above `store` also means a store, and is the identity of that store. */
 export const STORAGE = { memory: 1, store: 2 } as const;
 
 /** False when two hosts are known to keep state in different places. */

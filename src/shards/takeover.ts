@@ -11,7 +11,7 @@ export class Takeover {
   readonly #awaited: readonly Departure[];
   #views: readonly View[] | undefined;
 
-  /** A host that `isNew` also waits for those that were gone before it came. */
+  /** With `isNew`, this host also waits for hosts that went silent before it joined. */
   constructor(hosts: HostList, takeoverMs: number, nowMs: number, isNew: boolean) {
     this.#hosts = hosts;
     this.#awaited = hosts.departures.filter(

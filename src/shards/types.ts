@@ -176,7 +176,7 @@ export interface HostLosses {
   readonly at: number;
 }
 
-/** Who has what, as the hosts report it. */
+/** The placement of the shards, as the hosts report it. */
 export interface ShardsStatus {
   /** The name that was given to shards() or singleton(). */
   readonly name: string;
@@ -201,7 +201,7 @@ export interface ShardsStatus {
 export interface ShardCounters {
   /** Calls of ask() at this member. */
   calls: number;
-  /** Those that were rejected. */
+  /** Calls of ask() that were rejected. */
   callsFailed: number;
   /** Calls that this host has run. */
   answered: number;

@@ -2,19 +2,19 @@ import { HearsayError } from '../util/errors.ts';
 import type { Group } from './group.ts';
 import { surveyStatus } from './status.ts';
 
-/** A wait asks again after a pause that doubles within this range, ms. */
+/** The polling interval of a wait doubles within this range, ms. */
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 400;
-/** A wait says what it waits for after this time, and again whenever its duration has doubled, ms. */
+/** After this time a wait logs a warning with its obstacle, and again whenever its duration has doubled, ms. */
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
-/** The program has asked for this wait, so it gives no warning. */
+/** The program has configured this delay itself, so it causes no warning. */
 const WARM_UP = 'the end of its `minUptimeMs`';
 
 /** One call of ready() or settled(). */
 export class Wait {
-  /** What it waits for, as far as it knows. */
+  /** The last known reason why the wait has not ended. */
   obstacle: string | undefined;
   readonly #group: Group;
   readonly #goal: 'settled' | 'ready';

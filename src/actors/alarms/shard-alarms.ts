@@ -11,7 +11,7 @@ export interface AlarmPort {
   readonly clock: ShardClock;
   readonly monitor: AlarmMonitor;
   wallMs(): number;
-  /** Resolves when the run has ended, or was turned away. */
+  /** Resolves when the run has ended or was refused. */
   run(key: string): Promise<void>;
   /** Asks for the next alarms of this shard soon. */
   refill(shard: number): void;
@@ -66,7 +66,7 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
-  /** A run has committed. Without `hasRun` it has found its alarm moved or deleted. */
+  /** Called when a run has committed. `hasRun` is false when the run found its alarm rescheduled or deleted. */
   onRun(key: string, { state, failure }: Effect, hasRun: boolean): void {
     const port = this.#port;
     if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);

@@ -28,17 +28,20 @@ const CONFLICTS: readonly unknown[] = ['40001', '40P01'];
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** SQL for many operations. A row belongs to the operation that its column `i` counts from 1, or else to all. */
+/**
+ * One SQL statement for many operations. Column `i` of a result row is the 1-based index of its operation. A row
+ * without that column belongs to all operations.
+ */
 export interface Statement<Item> {
   readonly text: string;
-  /** It may run again when its outcome is unknown. */
+  /** The statement may be retried when its outcome is unknown. */
   readonly isIdempotent: boolean;
   /** `patienceMs`: how long it could wait for a lock and still leave its operations time for another try. */
   values(name: string, items: readonly Item[], patienceMs: number): unknown[];
   characters?(item: Item): number;
 }
 
-/** The times of one operation of the store, which may take several statements. */
+/** The deadlines of one operation of the store, which may take several statements. */
 export interface Due {
   readonly sendMs: number;
   readonly endMs: number;
@@ -216,7 +219,7 @@ export class Batcher {
 }
 
 function rejectUnchanged(operations: readonly Operation[], cause: unknown): void {
-  // A connection that all addresses of a name have refused fails without a message.
+  // When all addresses of a host name refuse the connection, the error has no message.
   const error = unchanged(errorMessage(cause) || String(Object(cause).code), cause);
   for (const { reject } of operations) reject(error);
 }

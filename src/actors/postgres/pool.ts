@@ -24,8 +24,8 @@ const POOL_SIZE = 10;
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
- * Fails while a table is locked. A statement waits for that before it can set a timeout, and its server process
- * goes on waiting when the connection is closed.
+ * Fails while a table is locked. An ordinary statement waits for table locks before it can set its lock timeout, and
+ * its server process keeps waiting even after the connection is closed.
  */
 export const CHECK_TABLES = `DO $$ BEGIN
   SET LOCAL lock_timeout = 20;
@@ -46,7 +46,7 @@ export function connectionsMax(pool: PostgresPool): number {
 export async function connect(pool: PostgresPool): Promise<Connection> {
   if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };
   const client = await pool.connect();
-  // The query rejects too. Without a listener the event would end the process.
+  // The query rejects with the same error. Without a listener, the 'error' event would end the process.
   const ignore = (): void => {};
   client.on('error', ignore);
   return {

@@ -25,7 +25,7 @@ export interface Change {
 
 type Commit = Fence & { readonly changes: readonly Change[] };
 
-/** The bytes of which `key_hash` is the SHA-256, in a form that any encoding of the database has. */
+/** The bytes whose SHA-256 is `key_hash`, in base64, which every database encoding can represent. */
 const hashed = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64');
 const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard), fences.map(({ token }) => token)];
 
@@ -58,8 +58,8 @@ export const CREATE_TABLES: Statement<undefined> = {
 };
 
 /**
- * Only hosts with alarms need it. `name` is first in neither index, so that the planner cannot take one for the other
- * when its statistics do not know a name yet.
+ * Only hosts with alarms need this table. `name` is not the first column of either index, so that the planner cannot
+ * pick the wrong index when its statistics do not cover a name yet.
  */
 export const CREATE_ALARMS: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -85,7 +85,10 @@ export const READ_COUNT: Statement<undefined> = {
   values: (name) => [name],
 };
 
-/** The identity is the token of shard -1, which needs no new table. It always writes, so a standby fails it. */
+/**
+ * The identity is stored as the token of shard -1, which needs no extra table. The statement always writes, so it fails
+ * on a read-only standby.
+ */
 export const IDENTIFY: Statement<number> = {
   text: `
     INSERT INTO hearsay_actor_tokens_v1 AS tokens SELECT $1::text, -1, $2::bigint WHERE ${IMPATIENT}
@@ -103,8 +106,9 @@ export const READ_TOKEN: Statement<number> = {
 };
 
 /**
- * Sets a token only if it is the next, so that a statement which arrives late cannot take it from a later owner. Its
- * first try stays in the lock's queue, because an old owner that keeps committing leaves no gap for a short one.
+ * Sets a token only if it is the successor of the stored one, so that a delayed statement cannot take the shard from a
+ * later owner. The first try waits longer in the lock's queue, because an old owner that keeps committing leaves no gap
+ * in which a short wait would succeed.
  */
 export const ADVANCE_TOKEN: Statement<Fence> = {
   text: `
@@ -163,9 +167,9 @@ export const NEXT_ALARMS: Statement<{
 };
 
 /**
- * Each shard passes or fails its own fence. FOR SHARE waits for a running ADVANCE_TOKEN and then tests the token
- * again, and makes a later one wait. A deletion joins on the whole primary key: with `name = $1` and statistics that
- * do not know this name, the planner would read all its rows.
+ * Each shard passes or fails its own fence. FOR SHARE waits for a running ADVANCE_TOKEN and then tests the token again,
+ * and it makes a later ADVANCE_TOKEN wait. A deletion joins on the whole primary key: with `name = $1` and statistics
+ * that do not know this name, the planner would read all its rows.
  */
 const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => `
     WITH fence AS (

@@ -95,7 +95,7 @@ function escaped(json: string): string {
   return json.replace(/[\u0080-\uffff]/g, (unit) => `\\u${hex(unit)}`);
 }
 
-/** JSON.stringify() escapes only control characters, and lone surrogates in lower case. Those stay. */
+/** JSON.stringify() itself escapes only control characters and, in lower case, lone surrogates. Those escapes stay. */
 function unescaped(json: string): string {
   return json.replace(/\\\\|\\u(?!00[0-7])([0-9A-F]{4})/g, (whole, hex?: string) =>
     hex ? String.fromCharCode(Number.parseInt(hex, 16)) : whole,
