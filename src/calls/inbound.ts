@@ -48,7 +48,7 @@ export class Inbound extends Channel {
     );
   }
 
-  /** Starts no more requests, and notifies the other side which ones were the last. */
+  /** Starts no more requests, and tells the other side the id of the last accepted request. */
   sayGoodbye(): void {
     if (this.#isLeaving) return;
     this.#isLeaving = true;

@@ -2,8 +2,8 @@ import type { Address } from '../util/address.ts';
 
 /**
  * A link is a persistent stream from one member to another. It has two halves: its socket and encryption
- * (src/driver/links), and the calls that it carries (src/calls). They may be on different threads. This file is what
- * they say to each other. Links that we open have positive ids, accepted ones negative ids.
+ * (src/driver/links), and the calls that it carries (src/calls). They may be on different threads. This file defines
+ * the messages between the halves. Links that we open have positive ids, accepted ones negative ids.
  */
 
 /** Maximum number of payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
@@ -15,7 +15,7 @@ export const LINKS_MAX = 1024;
 
 /** From the calls to the socket. */
 export type LinkCommand =
-  /** `isForRequests`: it carries no messages, so the engines need not run it. */
+  /** With `isForRequests` the link carries no messages, so it need not run on the engine's thread. */
   | { readonly kind: 'open'; readonly id: number; readonly member: string; readonly isForRequests: boolean }
   | {
       readonly kind: 'write';
@@ -44,7 +44,7 @@ export type LinkEvent =
   | { readonly kind: 'data'; readonly id: number; readonly data: Uint8Array; readonly credit: number }
   /** Confirms the oldest unconfirmed record with `wantsReceipt`. */
   | { readonly kind: 'receipt'; readonly id: number }
-  /** Its session key may come from a key that was removed, so it must take nothing new. */
+  /** The link's session key may be derived from a key that was removed, so the link must accept nothing new. */
   | { readonly kind: 'expired'; readonly id: number }
   /** `isFault`: the other side has broken the protocol. */
   | { readonly kind: 'closed'; readonly id: number; readonly why: string; readonly isFault: boolean };

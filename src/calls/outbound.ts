@@ -6,7 +6,7 @@ import { REQUESTS_OPEN_MAX, type Request, SERVICE, type Service } from './reques
 
 /** A link is replaced before its ids run out. */
 const ID_MAX = 2 ** 32 - 1;
-/** The queue of a service is rebuilt when it holds this many cancelled requests, and they are most of it. */
+/** The queue of a service is rebuilt when it holds this many cancelled requests and they are the majority. */
 const CANCELLED_MAX = 16;
 
 /** The requests of one service. Services take turns, so slow calls cannot block a handoff. */
@@ -157,7 +157,7 @@ export class Outbound extends Channel {
     const { service, body, tail } = request;
     if (service === SERVICE.probes) {
       messages.push(lane.waiting.shift() as Request);
-      // It takes no id, but it has left the queue.
+      // A probe takes no id, but it has left the queue.
       request.onCancel = undefined;
       return true;
     }

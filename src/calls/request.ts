@@ -1,6 +1,6 @@
 /**
- * Who handles a request on the other side. Append only. A probe is no frame: it only asks the other side's
- * engine for a receipt.
+ * The service that handles a request on the other side. Append only. A probe is not sent as a frame: it only asks the
+ * other side's engine for a receipt.
  */
 export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];

@@ -92,7 +92,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
-  /** Asked for just before the node stops, so that stats() still answers until the process ends. */
+  /** Requested just before the node stops, so that stats() keeps working afterwards. */
   #lastStats: Promise<ClusterStats> | undefined;
   #forgetSignal: () => void = () => {};
   #snapshot: MemberSnapshot;
@@ -153,7 +153,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
       true,
-      // Read after each event, and several times cheaper than the monotonic clock.
+      // The wall clock is read after each event, and is several times cheaper than the monotonic clock.
       () => clock.wallMs(),
     );
   }
@@ -277,9 +277,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Sends bytes to a member's program, as a 'message' event. `to` is a member, its name, or an "ip:port".
    *
-   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes, less what names, label
-   * and encryption add. Above about 1,400 bytes the network splits it, and one lost part loses it all. With
-   * `reliable` a stream carries up to 20 MiB: resolves when it is written, or rejects with ERR_STREAM_FAILED.
+   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes, less what names, label and
+   * encryption add. Above about 1,400 bytes it is fragmented, and one lost fragment loses it all. With `reliable` a
+   * stream carries up to 20 MiB: resolves when it is written, or rejects with ERR_STREAM_FAILED.
    *
    * With `keys`, nobody can record a message between hearsay members and send it again. This does not protect
    * messages to and from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
@@ -427,12 +427,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#shards.shards(name, options);
   }
 
-  /** One shard that lives on the oldest host: a job or an object that the cluster has once. */
+  /** One shard that lives on the oldest host: a job or an object that exists once in the cluster. */
   singleton<S>(name: string, options: FencedOptions<S> = {}): Singleton {
     return this.#shards.singleton(name, options);
   }
 
-  /** Wraps each call of shards and actors that this member makes or answers. Returns a function that ends that. */
+  /** Wraps each call of shards and actors that this member makes or answers. Returns a function to remove it. */
   interceptCalls(interceptor: CallInterceptor): () => void {
     return this.#shards.intercept(interceptor);
   }

@@ -150,15 +150,15 @@ export class AcceptedStream {
   }
 
   /**
-   * Only members, and senders with a key, may get all our rows in answer to the few bytes of a delta
-   * push-pull. To find out, we search all members.
+   * Only members, and senders with a key, may get all our rows in answer to the few bytes of a delta push-pull. This
+   * check scans all members.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;
     return isProven(engine.config) || turn((nowMs) => engine.isMemberHost(nowMs, this.#connection.remote.ip));
   }
 
-  /** For others, only our state may be much longer than their request. */
+  /** For unknown senders, only our state may be much longer than their request. */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);
     if (!isShort) this.#streams.engine.stats.answersRefused++;

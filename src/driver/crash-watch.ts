@@ -10,17 +10,17 @@ import { whyFailed } from './stream-problems.ts';
 /** The pause between two attempts doubles, ms, so that blocked TCP costs little. */
 const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
 /**
- * Attempts without a pause after a connection has closed, per PAUSE.firstMs. The system closes the sockets of
- * a process one by one, so its listener may still accept the first.
+ * Number of immediate reconnects after a connection has closed, per PAUSE.firstMs. The operating system closes the
+ * sockets of a process one by one, so its listener may still accept the first attempt.
  */
 const QUICK_ATTEMPTS = 4;
 /** TCP is blocked when an attempt fails this long after an earlier one, with no success between, ms. */
 const BLOCKED_MS = 5000;
 
 /**
- * Keeps an idle connection to one member (protocol §24.10). When a process ends, its system closes the
- * connection in order and refuses the next. Only both together are reported to the engine, and only for a connection
- * that is end to end: a proxy that restarts does the same, and a firewall resets and refuses.
+ * Keeps an idle connection to one member (protocol §24.10). When a process ends, its operating system closes the
+ * connection gracefully and refuses the next one. A crash is reported to the engine only when both happen, and only for
+ * an end-to-end connection: a restarting proxy behaves the same way, and a firewall resets and refuses.
  */
 export class CrashWatch {
   readonly target: WatchTarget;

@@ -40,7 +40,10 @@ export class FailedMembers {
     else if (this.size > 0) this.#failed.delete(event.member.name);
   }
 
-  /** When this very process has failed, and not an earlier one of its name. Ask before onEvent(). */
+  /**
+   * When this process of the member failed. An earlier process of the same name does not count. Call it before
+   * onEvent().
+   */
   failedMs({ name, startedMs }: FailedMember): number | undefined {
     const failed = this.#failed.get(name);
     return startedMs !== 0 && failed?.startedMs === startedMs ? failed.atMs : undefined;
@@ -59,7 +62,7 @@ export class FailedMembers {
     return due.reverse();
   }
 
-  /** Those that have failed since then, the latest last. */
+  /** The members that have failed since `ms`, the latest last. */
   since(ms: number): FailedMember[] {
     return [...this.#failed.values()].filter(({ atMs }) => atMs >= ms);
   }

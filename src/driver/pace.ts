@@ -7,8 +7,8 @@ interface Part {
 }
 
 /**
- * Divides long work so that it does not block a thread. Each pass of the event loop does one share of work,
- * and packets and timers are handled between two passes.
+ * Divides long work so that it does not block a thread. Each pass of the event loop does a limited amount of work, and
+ * packets and timers are handled between passes.
  */
 export class Pace {
   readonly #clock: Pick<Clock, 'soon'>;

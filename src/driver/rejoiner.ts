@@ -9,7 +9,10 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
  * ARP gives up, and heartbeats need that buffer too.
  */
 export const SOUGHT_AT_ONCE = 32;
-/** The longest list of failed members takes this share of an interval, which is the shortest pause. */
+/**
+ * Pinging the longest possible list of failed members takes this fraction of an interval, which equals the shortest
+ * pause between rounds.
+ */
 const ROUND_SHARE = 0.75;
 /**
  * Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure.
@@ -32,9 +35,15 @@ export class Rejoiner {
   #cancelQuick: (() => void) | undefined;
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
-  /** When the members that are back since the last quick round had failed. Others may have come with them. */
+  /**
+   * The earliest failure time of the members that have returned since the last quick round. Other members may have
+   * returned with them.
+   */
   #absentSinceMs = Number.POSITIVE_INFINITY;
-  /** Our refutations at the last quick round. A new one hints that we were cut off, and wrong about others. */
+  /**
+   * Our refutation count at the last quick round. A new refutation suggests that we were cut off, and have wrongly
+   * declared others dead.
+   */
   #refutations = 0;
   #isStopped = false;
 
@@ -68,7 +77,10 @@ export class Rejoiner {
     this.#cancelQuick?.();
   }
 
-  /** We were alone, and have found a cluster. If we had lost one, nobody there may remember us to say so. */
+  /**
+   * We were alone, and have found a cluster. If we had lost contact with one, its members may have forgotten us and
+   * send no notice, so we notify ourselves.
+   */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
   }

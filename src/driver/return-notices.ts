@@ -1,6 +1,6 @@
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Members that return within this time are notified in one batch, ms. By then the others have them back too. */
+/** Members that return within this time are notified in one batch, ms. By then the others list them as alive too. */
 const HOLD_MS = 1000;
 /** About this many members notify each returned member, so that one notice arrives whatever the size of the cluster. */
 const TELLERS = 8;

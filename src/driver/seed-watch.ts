@@ -3,7 +3,7 @@ import { type Address, formatAddress, sameHost } from '../util/address.ts';
 import { rejoinPauseMs } from './failed-members.ts';
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Pause between two quick rounds, ms, and before the first one, which doubles up to that. */
+/** Pause between two quick rounds, ms. The first pause is RETRY_FIRST_MS, and doubles up to this value. */
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
@@ -12,15 +12,15 @@ const RETRY_FIRST_MS = 250;
  */
 export const SEED_WATCHERS = 3;
 /**
- * About this many take part in the round of each interval, so that a seed that few members name is asked too.
+ * About this many members take part in the round of each interval, so that even a seed that few members have configured
+ * is asked.
  */
 export const SEED_ASKERS = 256;
 /** Maximum number of addresses that a round asks at the same time. A quick round asks no more in all. */
 export const JOINS_AT_A_TIME = 8;
 /**
- * An address that has answered this often in a row without becoming a member's is another way to one: a load
- * balancer, or a second interface. One answer is too few, because a member that we list as dead refutes
- * later.
+ * An address that has answered this often in a row without becoming a member's address is an alias of a member: a load
+ * balancer, or a second interface. One answer is not enough, because a member that we list as dead refutes only later.
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
@@ -95,7 +95,7 @@ export class SeedWatch {
   readonly #resolving = new Set<string>();
   /** Callbacks of running joins, by the engine's request id. */
   readonly #joins = new Map<number, (problem: string | undefined) => void>();
-  /** Answers in a row by addresses that are no member's. */
+  /** The number of consecutive answers from each address that belongs to no member. */
   readonly #answers = new Map<string, number>();
   #hasJoined = false;
   #hasLoss = false;
@@ -168,7 +168,7 @@ export class SeedWatch {
     });
   }
 
-  /** Has quick rounds for the next interval. */
+  /** Enables quick rounds for the next interval. */
   #watch(): void {
     const { clock, intervalMs } = this.#port;
     this.#watchUntilMs = clock.now() + intervalMs;

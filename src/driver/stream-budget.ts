@@ -109,7 +109,7 @@ export class StreamBudget {
       const weight = this.#weight(entry);
       if (entry.isFixed || weight === 0) continue;
       const ofHost = hosts.get(entry.host) as number;
-      // Of equal ones the newest ends, because the older one is closer to its end.
+      // Among equal streams the newest is closed, because an older one is closer to completion.
       if (ofHost < most || (ofHost === most && weight < largest)) continue;
       victim = entry;
       most = ofHost;

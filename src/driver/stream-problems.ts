@@ -1,7 +1,7 @@
 import { STREAM_REFUSED } from '../protocol/base/types.ts';
 import { REJECT, type RejectCode } from '../wire/constants.ts';
 
-/** Explains to people why an exchange with another node failed. "It" in these texts is the other node. */
+/** Explains to operators why an exchange with another node failed. "It" in these texts is the other node. */
 
 const BY_CODE: Readonly<Record<string, string>> = {
   ECONNRESET: 'it closed the connection',

@@ -29,12 +29,14 @@ export const ROW = {
   heardMs: 16,
   sent: 24,
   taken: 32,
-  /** Offset of the digest in the plain text, 0 = none; and 1 when a renewal has changed it. */
+  /** Offset of the digest in the plain text (0 = none), and a flag that is 1 when a renewal has changed the digest. */
   digestAt: 40,
   isRenewed: 48,
-  /** Until then the addon finishes only repeated heartbeats, and leaves the rest to TypeScript. */
+  /**
+   * Until this time the addon handles only repeated heartbeats itself, and leaves all other datagrams to TypeScript.
+   */
   closedUntilMs: 56,
-  /** The updates and pings that the addon has finished since TypeScript last asked, and its acks. */
+  /** The updates and pings that the addon has handled itself since TypeScript last asked, and the acks that it sent. */
   finished: 64,
   finishedBytes: 72,
   acks: 80,

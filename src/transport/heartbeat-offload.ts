@@ -2,7 +2,7 @@ import type { Address } from '../util/address.ts';
 
 export type Traffic = Record<'packetsSent' | 'bytesSent' | 'packetsReceived' | 'bytesReceived', number>;
 
-/** A heartbeat as it has arrived, and without label and encryption. */
+/** A heartbeat in two forms: as it arrived, and without label and encryption. */
 export interface Heartbeat {
   readonly datagram: Uint8Array;
   readonly plain: Uint8Array;
@@ -33,7 +33,10 @@ export interface HeartbeatOffload {
   takeDigest(): number | undefined;
   /** Lets the addon's socket answer plain pings with these bytes and their sequence number. Empty: it must not. */
   offerAck(start: Uint8Array): void;
-  /** Adds what that socket has finished and sent since the last call. Returns true when it has answered a ping. */
+  /**
+   * Adds the traffic that the addon's socket has handled and sent since the last call. Returns true when the socket has
+   * answered a ping.
+   */
   moveFinished(stats: Traffic): boolean;
   /** Applies from the next packet on. */
   setTimeoutMs(timeoutMs: number): void;

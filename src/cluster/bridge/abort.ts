@@ -27,7 +27,7 @@ export function aborted(signal: AbortSignal): HearsayError {
 }
 
 /**
- * Adds the caller's own line to an error from the engine's thread, whose stack would not help the author of
+ * Gives an error from the engine's thread the stack of the caller. The engine's own stack would not help the author of
  * the program.
  */
 export function calledFromHere(error: unknown): unknown {

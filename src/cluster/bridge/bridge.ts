@@ -44,7 +44,7 @@ export interface RuntimeCommands {
   giveUp: { args: [names: readonly string[]]; answer: number };
   /**
    * Answers when the runtime has processed all earlier commands and its event loop has moved on. A worker reads its
-   * message port until that is empty, so an immediate answer would let a burst keep it from its sockets.
+   * message port until the port is empty, so with an immediate answer a burst of commands could starve its sockets.
    */
   barrier: { args: []; answer: undefined };
   stats: { args: []; answer: ClusterStats };
@@ -75,7 +75,7 @@ export interface RuntimeHello {
 
 /** Receives the runtime's unsolicited reports. */
 export interface RuntimeSink<Event = GossipEvent> {
-  /** Call `taken` when the program has got all these events. At most two calls wait for that. */
+  /** Call `taken` when the program has received all these events. At most two batches are outstanding at a time. */
   events(events: readonly Event[], taken: () => void): void;
   /**
    * A line for the log. A line with a `code` must reach somebody: without a logger it becomes a warning of

@@ -22,7 +22,7 @@ export type RuntimeEvent = GossipEvent | Changes;
 /** The members that somebody on the engine's thread needs as objects. 'remote': those not on loopback. */
 export type Wanted = 'none' | 'remote' | 'all';
 
-/** Takes the engine's events about members as bytes, so that its thread makes no objects for them. */
+/** Records the engine's events about members as bytes, so that the engine's thread allocates no objects for them. */
 export class ChangeLog implements MemberLog {
   #table!: MemberTable;
   #words = new Int32Array(WORDS_KEPT);
@@ -79,8 +79,8 @@ export class ChangeLog implements MemberLog {
   }
 
   /**
-   * Adds up to `count` records that the engine has reported to the run, and returns how many. It stops after
-   * one that is `wanted`; then `found` is its member.
+   * Adds up to `count` of the engine's reported records to the run, and returns how many. Stops after the first record
+   * that matches `wanted`, and sets `found` to its member.
    */
   next(count: number, wanted: Wanted): number {
     const words = this.#words;

@@ -39,7 +39,7 @@ export interface EventStats {
    */
   messagesDropped: number;
   /**
-   * Events about members that were left out, because later ones about the same member say the same (see
+   * Events about members that were left out, because later events about the same member supersede them (see
    * MergedEvents).
    */
   memberEventsMerged: number;
@@ -52,10 +52,10 @@ interface Handed {
 }
 
 /**
- * Keeps events until the program has taken earlier ones. So the program unpacks only few events per turn,
- * however late it is. The number of waiting events is limited, because the network decides how many arrive.
- * Above the limit, the newest messages are dropped and counted. Events about members are never dropped: when
- * many wait, they are merged, so that only a few per member remain.
+ * Holds events until the program has taken earlier ones, so that it unpacks only a few per turn, however far behind it
+ * is. The number of waiting events is limited, because the network decides how many arrive. Above the limit, the newest
+ * messages are dropped and counted. Events about members are never dropped: when many wait, they are merged, so that
+ * only a few per member remain.
  */
 export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };

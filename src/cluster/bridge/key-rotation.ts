@@ -46,7 +46,7 @@ export interface KeySurvey {
 export interface KeyPort {
   /** Names of the living members. */
   members(): readonly string[];
-  /** Names of the members that have failed and that nobody has given up. */
+  /** Names of the members that have failed and have not been pruned. */
   failed(): readonly string[];
   ask(request: AskRequest): Promise<AskResult>;
 }
@@ -126,8 +126,8 @@ class Change {
   }
 
   /**
-   * The fingerprints of each member, the primary first. Also collects the failed members that they remember:
-   * this node may have started after a partition began.
+   * Returns the key fingerprints of each member, the primary first. Also collects the failed members that the others
+   * remember, because this node may have started after a partition began.
    */
   async list(): Promise<Map<string, readonly string[]>> {
     const answers = await this.ask(Uint8Array.of(KEY_STEP.list, 1));

@@ -1,12 +1,12 @@
-// A turn of a single message has one short record. It crosses threads as bare bytes, because cloning nested
-// objects takes half as long again.
+// A turn that sends a single message produces one short record. That record crosses threads as plain bytes, because
+// cloning nested objects takes 50 % longer.
 //
 //   id i32 | credit u32 | data
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import { concatBytes, totalLength } from '../../util/bytes.ts';
 
 const HEAD_BYTES = 8;
-/** For more than this, a further copy costs more than the objects. */
+/** Above this size, the extra copy costs more than cloning the objects, bytes. */
 const DATA_BYTES_MAX = 2048;
 
 /** undefined unless the turn is one short write without a receipt, or one short arrival. */
@@ -33,7 +33,10 @@ export function unpackWrite(bytes: Uint8Array): LinkCommand {
   return { kind: 'write', id, pieces: [data], credit, wantsReceipt: false };
 }
 
-/** The same with the pieces of each write joined, because a view crosses threads with all memory behind it. */
+/**
+ * Returns the commands with the pieces of each write concatenated, because posting a view to another thread copies its
+ * whole underlying buffer.
+ */
 export function withJoinedPieces(commands: readonly LinkCommand[]): LinkCommand[] {
   return commands.map((one) => (one.kind === 'write' ? { ...one, pieces: [concatBytes(one.pieces)] } : one));
 }

@@ -27,7 +27,7 @@ interface Timeline {
 export class MergedEvents {
   /** Timelines by member name, other events by number, in delivery order. */
   readonly #entries = new Map<string | number, Timeline | Exclude<GossipEvent, MemberEvent>>();
-  /** It stays between two calls, because a new one would begin with all deleted entries. */
+  /** The iterator is kept between calls, because a new one would have to skip all deleted entries again. */
   #order: MapIterator<[string | number, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;
   #others = 0;
 
@@ -35,7 +35,10 @@ export class MergedEvents {
     return this.#entries.size === 0;
   }
 
-  /** Adds an event. Returns how many more events wait: 0 or less when it changed or ended earlier ones. */
+  /**
+   * Adds an event. Returns the change in the number of waiting events: 0 or less when the event updated or cancelled
+   * earlier ones.
+   */
   add(event: GossipEvent): number {
     if (!isMemberEvent(event)) {
       this.#entries.set(this.#others++, event);

@@ -11,7 +11,7 @@ import type { BroadcastMode } from './delivery.ts';
 
 /** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */
 const CALLS_PER_TURN = 32;
-/** The messages of a batch that cost the engine about as much as one call. */
+/** This many messages of a batch cost the engine about as much as one call. */
 const MESSAGES_PER_CALL = 64;
 /** Open streams of send() to one member: half of what it accepts from one host. */
 const STREAMS_PER_MEMBER = 16;
@@ -35,7 +35,7 @@ interface Call {
 interface Lane {
   readonly key: string;
   readonly waiting: Fifo<Call>;
-  /** Calls that the engine has, and how many it may have. */
+  /** The number of calls in flight at the engine, and its limit. */
   open: number;
   readonly openMax: number;
   /** When a call last succeeded, or the lane was opened. */
@@ -113,7 +113,7 @@ export class PacedBridge implements Bridge {
   }
 
   async #queue(name: Outgoing, key: string, openMax: number, data: Uint8Array, args: Call['args']): Promise<unknown> {
-    // The engine refuses it, and names the limit.
+    // Pass an oversized message on, so that the engine refuses it with an error that names the limit.
     if (data.length > STREAM_LIMITS.userBytes) return this.#bridge.call(name, ...args);
     const isBatch = name === 'broadcast' && (args[1] as BroadcastMode).isBatch;
     const messages = isBatch ? countEntries(data) : 1;
@@ -172,7 +172,7 @@ export class PacedBridge implements Bridge {
       (error: unknown) => {
         lane.open--;
         reject(error);
-        // Each waiting stream would run into the same timeout, 16 at a time.
+        // Fail the waiting streams too, or each would run into the same timeout, 16 at a time.
         const isUnreachable =
           (error as HearsayError).code === 'ERR_STREAM_FAILED' && this.#clock.now() - lane.workedMs >= UNREACHABLE_MS;
         if (isUnreachable) while (lane.waiting.size > 0) lane.waiting.shift()?.reject(error);

@@ -4,9 +4,9 @@ import type { FromWorker } from './bridge.ts';
 import type { RuntimeEvent } from './change-log.ts';
 
 /**
- * Posts messages from the engine's thread, in their order. postMessage() copies all memory behind a payload
- * at once, which would stop the engine for a long one. So such a payload is copied in several passes of the
- * event loop, and the copy is moved to the other thread.
+ * Posts messages from the engine's thread, in their order. postMessage() copies the whole buffer of a payload at once,
+ * which would block the engine if the payload is large. So a large payload is copied over several passes of the event
+ * loop, and the copy is transferred to the other thread.
  */
 export class Poster {
   readonly #send: (message: FromWorker, moved?: ArrayBuffer[]) => void;

@@ -1,7 +1,7 @@
 import { payloadBytes } from '../../protocol/base/events.ts';
 import type { RuntimeEvent } from './change-log.ts';
 
-/** Places in the memory that both threads share: batches that were taken, and whether the engine waits. */
+/** Indexes into the shared memory: the number of batches taken, and whether the engine waits for a receipt. */
 const TAKEN = 0;
 const AWAITED = 1;
 /** Bytes of this memory. */
@@ -39,7 +39,7 @@ export class Receipts {
         untaken.shift()?.taken();
       }
       Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
-      // The program may have taken one before it could see that.
+      // The program may have taken a batch before it could see that the engine waits.
     } while (this.#hasUncollected);
   }
 

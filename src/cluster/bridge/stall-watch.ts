@@ -1,6 +1,6 @@
 import type { Clock } from '../../util/clock.ts';
 
-/** Places in the memory that both threads share: the number of answers, and whether one is overdue. */
+/** Indexes into the shared memory: the number of answers, and whether an answer is overdue. */
 const ANSWERS = 0;
 const OVERDUE = 1;
 /** Bytes of this memory. */
@@ -53,13 +53,13 @@ export class StallWatch {
       this.#ask();
       this.#cancel = this.#clock.after(this.#stallAfterMs, () => this.#look());
     } else {
-      // When the whole process was stopped, the application answers in a moment.
+      // Wait a little longer: if the whole process was paused, the application is about to answer.
       this.#cancel = this.#clock.after(this.#stallAfterMs / 4, () => this.#decide());
     }
   }
 
   #decide(): void {
-    // The mark comes first: an answer that comes now either sees it, or is seen here.
+    // Set the flag before the check: a concurrent answer then either sees the flag or is seen by the check.
     Atomics.store(this.#shared, OVERDUE, 1);
     if (this.#isAnswered()) {
       Atomics.store(this.#shared, OVERDUE, 0);

@@ -22,8 +22,8 @@ export interface ClusterStats {
    */
   readonly checksum: number;
   /**
-   * Lifeguard's health score of this node: 0 when it is healthy, at most 7. It rises when probes fail or
-   * others suspect this node. The higher it is, the longer this node waits before it accuses others.
+   * Lifeguard's health score of this node: 0 when it is healthy, at most 7. It rises when probes fail or others suspect
+   * this node. The higher it is, the longer this node waits before it suspects others.
    */
   readonly health: number;
   /** How much later the others would declare this node dead, because its process was paused lately, ms. */

@@ -26,8 +26,8 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
 const EPOCH_JITTER_MS = 1000;
 
 /**
- * Keeps the epoch until the wall clock is set. Its milliseconds differ from call to call, but a suspicion is
- * recognized by the time when it started.
+ * Keeps the previous epoch unless the wall clock was adjusted. The computed epoch jitters from call to call, and must
+ * be stable because a suspicion is identified by its start time.
  */
 export function steadyEpoch(beforeMs: number, nowMs: number): number {
   return Math.abs(nowMs - beforeMs) < EPOCH_JITTER_MS ? beforeMs : nowMs;

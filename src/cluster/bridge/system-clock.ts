@@ -9,7 +9,7 @@ const noRequest = new AsyncResource('hearsay');
  * calls must not see the AsyncLocalStorage of the request that happened to schedule it.
  */
 export function outsideRequests<T>(step: () => T): T {
-  // A resource of its own, because a listener may call enterWith() on the one in which it runs.
+  // Use a new resource, because a listener may call enterWith() on the resource in which it runs.
   return noRequest.runInAsyncScope(() => new AsyncResource('hearsay')).runInAsyncScope(step);
 }
 

@@ -13,7 +13,7 @@ import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 import { memberAt } from './member-at-event.ts';
 
-/** Notices that come within this time of the first are about the same absence, ms. */
+/** Notices that this node was declared dead count as one absence when they come within this time of the first, ms. */
 const SAME_ABSENCE_MS = 2000;
 
 /** The parts of a Cluster that get events before its program does. */

@@ -65,7 +65,7 @@ export class EventBatcher<T> {
     }
   }
 
-  /** The loop over events is V8's own, so that a join does not pay for optimising all of #turn(). */
+  /** Called from a built-in loop over the events, so that a join does not pay for V8 optimising all of #turn(). */
   readonly #deliverInTime = (event: T): boolean => {
     this.#at++;
     this.#deliver(event);

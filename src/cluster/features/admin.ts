@@ -36,10 +36,10 @@ export type { Agreement } from '../../layers/reports/reports.ts';
 
 const ASK_DEFAULT = 64;
 const TIMEOUT_MS = 2000;
-/** This many members are given up at a time. The next ones follow after that update has been sent. */
+/** Number of members that are pruned in one step. The next step follows after that update has been sent. */
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
-/** Do not wait longer than this, because other updates may keep the queue full. */
+/** Maximum number of pauses per step, because other updates may keep the queue full. */
 const PRUNE_PAUSES_MAX = 50;
 
 /** An update that this node has received. */
@@ -84,7 +84,7 @@ export interface AskOptions {
 export interface DrainOptions {
   /** Only the instances of this service. Default: all. */
   readonly service?: string | undefined;
-  /** Put them back. */
+  /** Put the instances back into rotation. */
   readonly undo?: boolean | undefined;
 }
 

@@ -53,7 +53,7 @@ export class AskRouter {
     }
   }
 
-  /** Resolves with true when a call that has ended hands its place over. */
+  /** Resolves with true when a finished call passes its slot on to this one. */
   #enter(waitMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (hasPlace: boolean): void => {

@@ -28,8 +28,8 @@ interface Batch {
 
 /**
  * The broadcasts of a program, on its thread. They are collected, and go to the engine as batches: when one is full,
- * when the options change, and when the turn of the event loop ends. The first one of a turn goes at once, because the
- * program may block next, unless the last turn with broadcasts had a burst.
+ * when the options change, and when the turn of the event loop ends. The first broadcast of a turn is sent at once,
+ * because the program may block next. It is batched instead if the last turn with broadcasts had a burst.
  */
 export class Broadcasts {
   readonly #clock: Clock;

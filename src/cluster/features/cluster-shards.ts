@@ -65,7 +65,7 @@ export class ClusterShards {
   readonly #opened = new Map<string, Shards | Singleton>();
   readonly #interceptors = new Interceptors();
   readonly #lostZones = new Set<string | undefined>();
-  /** The discarded states when the drain of everything began. */
+  /** The count of discarded states when the drain of all shards began. */
   #lostBeforeDrain: number | undefined;
   #groups: Groups | undefined;
 
@@ -124,7 +124,7 @@ export class ClusterShards {
     return drains.length > 0 ? this.#clock.during(Promise.all(drains)) : undefined;
   }
 
-  /** The drain of an operator. The process goes on running, so it has no deadline. */
+  /** Starts a drain that an operator has requested. The process keeps running, so the drain has no deadline. */
   startDrain(): number | string {
     const last = this.#openGroups.find(({ host }) => host?.isLast);
     if (last) return last.context.name;

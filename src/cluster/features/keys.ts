@@ -19,7 +19,7 @@ export class ClusterKeys {
     this.#call = call;
     this.#layers = layerCallerOf(call);
     this.#requests = requests;
-    // Programs may take these off the object.
+    // Bound, because programs may destructure these methods.
     for (const name of ['rotate', 'change', 'survey', 'add', 'use', 'remove', 'list', 'onChange'] as const)
       Object.defineProperty(this, name, { value: this[name].bind(this), writable: true, configurable: true });
   }

@@ -37,7 +37,7 @@ export class LeafServices {
     const own = this.#of(session);
     const announcement = { ...service, id: name, host: service.host ?? host };
     const key = keyOf(announcement);
-    // Nobody may call it before it is drained.
+    // A draining instance is first announced as critical, so that nobody calls it before it is drained.
     const said = status === 'draining' ? 'critical' : status;
     const known = own.get(key);
     if (known) (await known).replace(announcement);
@@ -47,7 +47,7 @@ export class LeafServices {
         throw refused(
           `the core member announces ${ALL_LEAVES_SERVICES_MAX} services of leaves already; use more members`,
         );
-      // The leaf has attached again, and we hear later that its last session is over.
+      // The leaf may have attached again before we hear that its previous session has ended.
       void registry.own.find((other) => other.key === key)?.close();
       own.set(key, registry.announce(announcement, said));
     }

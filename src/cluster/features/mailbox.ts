@@ -4,7 +4,7 @@ import type { Address } from '../../util/address.ts';
 import type { Clock } from '../../util/clock.ts';
 import { Fifo } from '../../util/fifo.ts';
 
-/** Maximum number of messages that join the other events of a Cluster at a time. */
+/** Maximum number of messages that are added to the Cluster's event queue at a time. */
 const BATCH_MESSAGES = 128;
 
 interface WaitingMessage {

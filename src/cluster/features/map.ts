@@ -377,7 +377,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   async #read(file: string): Promise<RestoredSnapshot> {
     let bytes: Uint8Array;
     try {
-      // The start is enough to refuse a file that is no snapshot, however large it is. A pipe shows none.
+      // The first bytes suffice to refuse a file that is not a snapshot, however large it is. For a pipe they are
+      // empty.
       const start = await readStart(file, MAGIC_BYTES_MAX);
       const isForeign = start.length > 0 && !bytesEqual(start.subarray(0, MAGIC.length), MAGIC);
       bytes = isForeign ? start : await readFile(file);

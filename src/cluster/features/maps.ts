@@ -10,7 +10,7 @@ import type { MapWarning } from './map-warnings.ts';
 
 /** Maps that one member opens for leaves. */
 export const LENT_MAX = 16;
-/** How long a node that leaves waits for a member that takes nothing of its maps, ms. */
+/** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;
 
 /**
@@ -21,7 +21,7 @@ export class ClusterMaps {
   readonly #clock: Clock;
   readonly #warn: MapWarning;
   readonly #maps = new Map<string, ClusterMap>();
-  /** Names of those that only leaves use. */
+  /** Names of the maps that only leaves use. */
   readonly #lent = new Set<string>();
 
   constructor(driver: MapDriver, clock: Clock, warn: MapWarning) {
@@ -31,7 +31,7 @@ export class ClusterMaps {
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
-    // The options are for the program to choose.
+    // A map that was opened only for leaves is reopened, so that the program's options apply.
     if (this.#lent.delete(name) && options !== undefined) this.#maps.get(name)?.close();
     const known = this.#maps.get(name);
     if (known) {
@@ -62,7 +62,7 @@ export class ClusterMaps {
     }
     const map = this.#maps.get(name) as ClusterMap;
     await map.synced();
-    // Another call of a leaf has found out the same, and has closed the map.
+    // A concurrent call of a leaf has already found that nobody shares the map, and has closed it.
     if (this.#maps.get(name) !== map) return undefined;
     if (!this.#lent.has(name) || map.peers.length > 0) return map;
     this.#lent.delete(name);

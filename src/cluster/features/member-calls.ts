@@ -154,7 +154,7 @@ export class MemberCalls {
   }
 }
 
-/** A copy of `data` behind one byte. */
+/** A copy of `data`, prefixed with the byte `first`. */
 export function prefixed(first: number, data: Uint8Array): Uint8Array {
   const out = new Uint8Array(1 + data.length);
   out[0] = first;

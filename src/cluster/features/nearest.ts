@@ -75,7 +75,10 @@ export async function distancesTo(
   };
 }
 
-/** Estimated round trip between two members, ms. One in our zone is as far from another zone as we are. */
+/**
+ * Estimated round trip between two members, ms. A member of our zone counts as being as far from another zone as we
+ * are.
+ */
 export async function roundTripOf(cluster: ClusterNode, a: string, b: string): Promise<number | undefined> {
   const near = await callLayer(cluster, 'coordinates', 'rtt', { a, b });
   const [own, first, second] = [cluster.self.name, a, b].map((name) => {

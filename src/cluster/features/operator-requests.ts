@@ -16,7 +16,7 @@ export interface OperatorPort {
 }
 
 export interface OperatorShards {
-  /** Returns the number of shards that will move. Refuses with a name that has no other host. */
+  /** Returns the number of shards that will move. To refuse, it returns the name of shards that have no other host. */
   startDrain(): number | string;
 }
 

@@ -25,8 +25,8 @@ const OPTIONS: MapOptions = {
   // comparison.
   antiEntropyIntervalMs: 5000,
   ownerTtlMs: 120_000,
-  // So a member that lists millions of services cannot fill the memory of others. Closed instances count for
-  // some minutes.
+  // The limits keep a member that lists millions of services from filling the memory of others. Closed instances still
+  // count for some minutes.
   limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
 };
 

@@ -210,8 +210,8 @@ export class Requests {
     const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
     const handler = frame && this.#handlers.get(frame.topic);
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
-    // The engine forgets requests for which nobody waits any more. With a handler that never answers, this object would
-    // keep them all.
+    // The engine forgets requests that nobody waits for any more. Without this limit, a handler that never answers
+    // would make this object keep them all.
     if (this.#open >= REQUESTS_UNANSWERED_MAX)
       return failed(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
     this.#open++;

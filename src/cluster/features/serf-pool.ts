@@ -4,7 +4,10 @@ import type { GossipEvent } from '../../protocol/base/types.ts';
 import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
-/** Agents that get an intent of ours in one round, and that get a relayed one. They gossip it further. */
+/**
+ * Number of agents that get an intent of ours in one round, and that get an intent which we relay. They gossip it
+ * further.
+ */
 const NOTIFIED_MAX = 32;
 const RELAYED = 3;
 /** Maximum number of intents per second that the network can make us send. Push/pull repairs what is left out. */
@@ -106,7 +109,7 @@ export class SerfPool {
     return this.#asking;
   }
 
-  /** Serf's force-leave, for members that this node has given up. */
+  /** Sends Serf's force-leave for members that this node has pruned. */
   forceLeave(names: readonly string[]): void {
     for (const name of names) {
       const intent = { name, time: this.#time++, isLeave: true };
@@ -152,7 +155,7 @@ export class SerfPool {
     const { name, time, isLeave } = intent;
     this.#time = Math.max(this.#time, time + 1);
     if (name === this.#name) {
-      // It is about an earlier process of this name, or somebody has forced this one to leave.
+      // The intent is about an earlier process of this name, or somebody has forced this process to leave.
       if (time > this.#joinTime) this.#announce();
       return false;
     }

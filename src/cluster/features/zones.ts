@@ -73,8 +73,8 @@ interface Census {
 const ANSWERS_MAX = 100;
 
 /**
- * Answers belong to the list that members() reads, and do not follow events. Those come later, and until then
- * a member that has just joined would take itself for the oldest.
+ * Results are cached per list that members() reads, and are not updated by events. Events arrive later, and until then
+ * a member that has just joined would consider itself the oldest.
  */
 const censuses = new WeakMap<readonly Member[], Census>();
 /** A Member stays the same object until it changes. */
@@ -97,7 +97,7 @@ export function oldestOf(all: readonly Member[], options: OldestOptions): Member
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
   const { living, oldest } = censusOf(all);
-  // Tags are texts: undefined asks for the absence of one, and no member has any other value.
+  // Tag values are strings: undefined selects members without the tag, and any other type matches no member.
   const wanted = wantedTags(tag).map(([name, value]) => [
     name,
     typeof value === 'string' ? value : value === undefined,

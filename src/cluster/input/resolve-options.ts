@@ -431,8 +431,8 @@ function oneOf(choices: readonly string[]): string {
 }
 
 /**
- * No secret, so it need not load node:crypto into the program's thread. The clock keeps members apart when a
- * program has seeded Math.random().
+ * The seed is not a secret, so node:crypto need not be loaded into the program's thread. Mixing in the clock gives
+ * members different seeds even when a program has seeded Math.random().
  */
 function randomSeed(): number {
   return ((Math.random() * 2 ** 32) ^ process.hrtime()[1]) >>> 0;

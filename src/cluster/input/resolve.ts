@@ -33,7 +33,7 @@ export function parseHostPort(text: string, defaultPort: number, field: string):
   return { host, port };
 }
 
-/** Members exchange addresses without a zone, and a link-local address is useless without it. */
+/** Members exchange addresses without an IPv6 zone id, and a link-local address is useless without one. */
 export const NOT_LINK_LOCAL =
   'another address of that machine than its link-local one (fe80:...), which members cannot use';
 

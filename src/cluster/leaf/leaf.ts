@@ -27,7 +27,8 @@ import { LeafRegistry } from './registry.ts';
 import { encodeMixed, parseMixed, piecesOf } from './request.ts';
 
 /**
- * How long start() waits for a core member, ms. When another leaf has the name, that one may be gone soon.
+ * How long start() waits for a core member, ms. It waits longer when another leaf has the same name, because that leaf
+ * may be gone soon.
  */
 const START_MS = 5000;
 const START_NAMED_MS = 9000;
@@ -291,7 +292,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   readonly #askCore: AskCore = (request, data = new Uint8Array(0)) =>
     this.#request(FRAME.ask, [encodeMixed(request, data)]);
 
-  /** Without `home`, any core member may answer. */
+  /** Without `core`, any core member may answer. */
   #request(type: number, fields: readonly Uint8Array[], core?: number): Promise<Uint8Array> {
     return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, core));
   }
@@ -315,7 +316,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
       this.emit('message', { from, data: payload.slice(), via });
     } else if (event.type === 'nameTaken') this.#isNameTaken = true;
     else if (event.type === 'neighbour') {
-      // Leaves alone work, too.
+      // Leaves also work among themselves, without a core member.
       if (!this.#settings.requireJoin) this.#endStart();
     } else {
       const core = formatAddress(event.core);

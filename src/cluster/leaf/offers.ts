@@ -30,7 +30,7 @@ export class LeafRegistration implements AsyncDisposable {
   #status: ServiceStatus = 'passing';
   #reason = '';
   #isClosed = false;
-  /** Of everything that core members must know. */
+  /** The version of the state that core members must know. */
   #version = 1;
   /** Why the last core member refused it. */
   #problem: unknown;
@@ -40,7 +40,7 @@ export class LeafRegistration implements AsyncDisposable {
   constructor(service: LeafService, ask: AskCore, renewAll: () => void, forget: () => void) {
     this.name = service.name;
     this.port = service.port;
-    // A copy, because each later core member is sent it too.
+    // A copy, because the service is sent again to each later core member.
     this.#service = JSON.parse(JSON.stringify(service));
     this.#ask = ask;
     this.#renewAll = renewAll;
@@ -119,7 +119,7 @@ export class LeafRegistration implements AsyncDisposable {
       await this.#ask(core, this.#isClosed ? { do: 'withdraw', service } : { do: 'offer', service, status, reason });
       known.sentVersion = version;
     } catch (error) {
-      // Without an answer it is asked again, if it is still our core member.
+      // After a timeout the request is repeated, if that member is still one of our core members.
       if ((error as HearsayError).code !== 'ERR_TIMEOUT') {
         known.sentVersion = version;
         this.#problem = error;
@@ -134,7 +134,7 @@ export class LeafRegistration implements AsyncDisposable {
     this.#renewAll();
   }
 
-  /** Resolves when all core members know the latest. */
+  /** Resolves when all core members have the latest version. */
   async #untilSent(): Promise<void> {
     while ([...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent < this.#version))
       await this.#next();

@@ -8,7 +8,7 @@ export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'>
   readonly host?: string | undefined;
 }
 
-/** What a leaf asks the program of its core member. Values and data are bytes behind it. */
+/** A request of a leaf to the program of its core member. Values and data follow it as raw bytes. */
 export type LeafRequest =
   | { readonly do: 'get' | 'delete'; readonly map: string; readonly key: string }
   | { readonly do: 'set'; readonly map: string; readonly key: string; readonly ttlMs?: number | undefined }
@@ -24,7 +24,7 @@ export type LeafRequest =
   | { readonly do: 'withdraw'; readonly service: Pick<LeafService, 'name' | 'port'> }
   | { readonly do: 'ask'; readonly members: readonly string[]; readonly timeoutMs: number };
 
-/** Plain data as JSON, and bytes behind it. */
+/** Encodes `head` as JSON, followed by raw bytes. */
 export function encodeMixed(head: unknown, ...bytes: readonly Uint8Array[]): Uint8Array {
   const text = bytesOf(JSON.stringify(head));
   const length = new Uint8Array(4);

@@ -22,7 +22,7 @@ export function bytesOfCopies(words: Int32Array): Buffer {
 /**
  * A member at one moment: a view of a ROW_COPY, which decodes only what is read.
  *
- * The fields are only declared, because a cold join would spend as long on defining as on setting them.
+ * The fields use `declare`, because in a join with unoptimised code, defining them would take as long as setting them.
  */
 export class MemberRow implements MemberInfo {
   declare words: Int32Array;
@@ -140,8 +140,8 @@ export class MemberRow implements MemberInfo {
   }
 }
 
-// V8 takes a field for constant until it changes in some object, and then discards all code that reads it.
-// RowCache moves rows, so one row changes before any such code exists.
+// V8 treats a field as constant until it changes in some object, and then deoptimises all code that reads it. RowCache
+// moves rows, so this changes the fields of one row before any such code exists.
 const [first, moved] = [new Int32Array(0), new Int32Array(0)];
 Object.assign(new MemberRow(first, bytesOfCopies(first), 0), { words: moved, bytes: bytesOfCopies(moved), at: 1 });
 

@@ -3,14 +3,14 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from './member-row.ts';
 
-/** What an array of copies costs beside its words. */
+/** The overhead of one array of copies, in words. */
 const ARRAY_WORDS = 128;
-/** Rows may keep this many times their own words in memory, and this many more. */
+/** Rows may retain `times` times their own size in memory, plus `words` words. */
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
- * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row
- * keeps the whole array that it came in, so from time to time all rows move to a new one.
+ * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row retains
+ * the whole array that it arrived in, so from time to time all rows are compacted into a new array.
  */
 export class RowCache {
   readonly rows: (MemberRow | undefined)[] = [];
@@ -19,7 +19,7 @@ export class RowCache {
   #movedWords = 0;
   /** The table's change count when all rows were last known to be current. */
   #currentAt = 0;
-  /** New states of rows since then. The table has counted at least one change for each. */
+  /** Number of new row states since then. The table has counted at least one change for each. */
   #states = 0;
 
   /** True when each change up to this count has been taken, so that no row needs to be compared. */
@@ -47,7 +47,7 @@ export class RowCache {
     const { rows } = this;
     for (let at = 0; at < words.length; at = nextCopy(words, at)) {
       const slot = words[at + ROW_COPY.slot] as number;
-      // V8 turns an array into a slow dictionary when an index is far behind its end.
+      // V8 turns an array into a slow dictionary when an index is far beyond its end.
       if (slot >= rows.length) rows.length = 2 * slot + 1;
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);

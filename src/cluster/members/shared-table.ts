@@ -13,7 +13,10 @@ import { arenasOf, type SharedArenas } from './shared-arenas.ts';
  * After this many attempts a reader uses its previous snapshot. Most attempts only read the sequence word.
  */
 const ATTEMPTS_MAX = 100_000;
-/** It does the same after it has read this many rows that the engine changed meanwhile: about 5 ms. */
+/**
+ * A reader also uses its previous snapshot after it has read this many rows in vain, because the engine changed the
+ * table meanwhile. That takes about 5 ms.
+ */
 const WASTED_ROWS_MAX = 300_000;
 /** How often a reader without a previous snapshot waits for the engine's thread, and how long each time. */
 const PAUSES_MAX = 1000;
@@ -70,7 +73,7 @@ export class SharedTableReader {
     this.#follow();
     const { table } = this.#copier;
     for (let pauses = 0; !this.#update() && this.#members.length === 0 && pauses < PAUSES_MAX; pauses++) {
-      // The system has stopped the engine's thread while it writes, and there is no older list.
+      // The operating system has preempted the engine's thread during a write, and there is no older snapshot.
       Atomics.wait(table, SEQ, Atomics.load(table, SEQ), PAUSE_MS);
     }
     return this.#members;
@@ -114,7 +117,7 @@ export class SharedTableReader {
       const first = this.#arenas.orderOffset / 4;
       const order = table.slice(first, first + (table[HEADER.live / 4] as number));
       wasted += order.length;
-      // The own row also changes without an event.
+      // This node's own row can change without an event.
       const self = (table[TABLE.selfSlot / 4] as number) - 1;
       if (!this.#refresh(self < 0 ? [] : [self], before)) continue;
       if (!this.#cache.isCurrentAt(changeCount) && !this.#refresh(order, before)) continue;
@@ -141,10 +144,9 @@ export class SharedTableReader {
   }
 
   /**
-   * This must not be a plain load: on some machines the reads before it could still happen after it. A
-   * read-modify-write comes after them. It also comes before any later change, because the owner changes
-   * this word only with Atomics.add (fetch_add), so its next add sees the one here. Adding 0 does not change
-   * the owner's count.
+   * This must not be a plain load: on some CPUs, earlier reads could be reordered after it. A read-modify-write is
+   * ordered after them. It is also ordered before any later change, because the owner changes this word only with
+   * Atomics.add (fetch_add), so the owner's next add observes this one. Adding 0 leaves the count unchanged.
    */
   #isUnchanged(before: number): boolean {
     return Atomics.add(this.#copier.table, SEQ, 0) === before;

@@ -89,8 +89,8 @@ export function advertisedAddress(advertise: HostPort | undefined, bound: Addres
 const VIRTUAL_INTERFACE = /^(docker|br-[0-9a-f]{12}$|virbr|veth|cni|podman|lx[cd]br|flannel|cali|kube-|vboxnet|vmnet)/;
 
 /**
- * The addresses of this machine that others may reach. Those on interfaces for guests count only when there
- * are no others.
+ * The addresses of this machine that others may reach. Addresses of virtual interfaces for containers and VMs count
+ * only when there are no others.
  */
 function outerAddresses(): NetworkInterface[] {
   const usable = interfaces().flatMap(([name, entries]) =>

@@ -107,9 +107,9 @@ export class CommandRunner {
   }
 
   /**
-   * After a join: asks the seeds that answered for their state until it contains this node. The first answer
-   * cannot contain it, because a seed answers before it has read who asks. Returns false when no seed lists
-   * this node within some seconds.
+   * After a join: asks the seeds that answered for their state until it contains this node. The first answer cannot
+   * contain it, because a seed sends its state before it has read ours. Returns false when no seed lists this node
+   * within some seconds.
    */
   async untilSeen(seeds: readonly Address[]): Promise<boolean> {
     const { engine } = this.#driver;

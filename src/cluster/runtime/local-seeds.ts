@@ -8,8 +8,8 @@ import { findSeeds } from './seeds.ts';
 const ANSWER_MS = 1000;
 
 /**
- * Asks the seeds on this machine whether their cluster has members outside of 127.0.0.1. A cluster of Serf
- * agents has. Then this node also needs such an address, and must know this before it announces itself.
+ * Asks the seeds on this machine whether their cluster has members outside of 127.0.0.1. That is the case in a cluster
+ * of Serf agents. This node then needs a non-loopback address too, and must know that before it announces itself.
  * Returns false when no seed answers.
  */
 export async function knowsOtherMachines(settings: RuntimeSettings): Promise<boolean> {

@@ -195,7 +195,7 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_FAR_MEMBER', { member: name, roundTripMs }, message);
   }
 
-  /** Returns the error of a stream that could not be opened. It is reported if this process is its cause. */
+  /** Returns the error of a stream that could not be opened, and warns if this process is the cause. */
   noteStreamError(error: Error): Error {
     const text = `${error.message} ${(error.cause as Error | undefined)?.message}`;
     if (lacksDescriptors(text)) this.noteFault(new Error(NO_DESCRIPTORS));
@@ -287,8 +287,8 @@ export class OperatorWarnings {
   }
 
   /**
-   * Without keys, only its network protects a cluster. On one machine this needs no warning. Warn when the
-   * first node of another machine joins.
+   * Without keys, only network isolation protects a cluster. A single machine needs no warning, so warn when the first
+   * node of another machine joins.
    */
   #checkNetwork(member: Address): void {
     if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || isOwnIp(member.ip)) return;

@@ -12,7 +12,7 @@ const TRIED_MAX = 8;
 
 /** What the routing table says about the way to the seeds. */
 export interface Route {
-  /** Our address on that way; undefined when no seed of another machine has a route. */
+  /** Our source address on that route; undefined when no seed on another machine has a route. */
   readonly ip: Uint8Array | undefined;
   /** True when the chosen seed has only IPv6 addresses, or only those have a route. */
   readonly needsV6: boolean;

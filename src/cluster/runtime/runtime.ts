@@ -50,8 +50,8 @@ import { joinFailed } from './targets.ts';
 const JOIN_RETRY_MS = 250;
 
 /**
- * A blocked program writes no keepalives, and the other side excuses that only once the stall is announced. With a
- * longer `stallAfterMs` that could be too late, so the engine keeps the links.
+ * A blocked program writes no keepalives, and the other side tolerates that only once the stall is announced. With a
+ * `stallAfterMs` above this value the announcement could come too late, so the engine keeps the links, ms.
  */
 const HANDOVER_STALL_MS_MAX = 2000;
 
@@ -59,8 +59,8 @@ const HANDOVER_STALL_MS_MAX = 2000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Connects the driver of one engine with the machine's clock and sockets. Only here do they meet. It runs in
- * a worker thread or inline, without knowing which.
+ * Connects the driver of one engine with the machine's clock and sockets. No other code connects them. It runs in a
+ * worker thread or inline, without knowing which.
  */
 export class NodeRuntime {
   readonly #settings: RuntimeSettings;
@@ -284,8 +284,8 @@ export class NodeRuntime {
   }
 
   /**
-   * Collects the datagrams of a turn, so that they need only one call of the kernel. Inline engines share
-   * their codec, and only the batched socket ends its turn before another one runs.
+   * Collects the datagrams of a turn, so that they need only one call of the kernel. Inline engines share their codec,
+   * so they can collect only with the batched socket, which ends its turn before another socket runs.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);

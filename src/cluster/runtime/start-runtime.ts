@@ -7,7 +7,10 @@ import { PacedBridge } from '../bridge/paced-bridge.ts';
 import type { ResolvedOptions } from '../input/resolve-options.ts';
 import { WorkerBridge } from './worker-bridge.ts';
 
-/** Starts the runtime of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
+/**
+ * Starts the runtime of a Cluster, in a worker thread or inline. Only an inline runtime loads the engine's code into
+ * this thread.
+ */
 export async function startRuntime(
   { settings, hooks: given, thread, requireJoin }: ResolvedOptions,
   sink: RuntimeSink,
@@ -17,7 +20,7 @@ export async function startRuntime(
   const { lookUp } = given;
   const lookups = new AbortController();
   const hooks = { ...given, ...(lookUp && { lookUp: (source: string) => lookUp(source, lookups.signal) }) };
-  // Each source that is being looked up listens.
+  // Each running lookup of a seed source adds a listener.
   setMaxListeners(0, lookups.signal);
   try {
     const bridge =

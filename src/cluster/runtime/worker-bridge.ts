@@ -28,7 +28,7 @@ import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { programLinks } from './program-links.ts';
 
-/** From this length on, moving memory to the other thread costs less than copying it. */
+/** From this length on, transferring a buffer to the other thread costs less than copying it, bytes. */
 const MOVED_BYTES_MIN = 16 * 1024;
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;

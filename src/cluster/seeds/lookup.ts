@@ -26,7 +26,7 @@ export interface SourceResult {
 /** Asks a source. It runs on the application's thread, so that a command cannot delay the engine. Never rejects. */
 export type SeedLookup = (source: string, stopped?: AbortSignal) => Promise<SourceResult>;
 
-/** Without a limit, one call that hangs would end all retries. ms. */
+/** Timeout of the program's seed function, ms. Without it, one call that hangs would end all retries. */
 const FUNCTION_MS = 10_000;
 
 /** Reads the option `seeds`. */

@@ -1,6 +1,6 @@
 /** Output that is kept: the last bytes, as in Serf. */
 const OUTPUT_BYTES = 8 * 1024;
-/** A script may leave a program behind that holds on to its output. Nobody waits longer for that. */
+/** How long to wait for the output to close after a script has exited, ms. A child process may still hold it open. */
 const LINGER_MS = 200;
 
 export interface ScriptOptions {
@@ -39,7 +39,7 @@ function run(
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const isWindows = process.platform === 'win32';
-    // A group of its own, so that the shell's children can be killed with it.
+    // The script gets its own process group, so that the shell's children can be killed with it.
     const [file, args] = typeof script === 'string' ? [script, []] : [script[0] as string, script.slice(1)];
     const shell = typeof script === 'string';
     const { spawn } = process.getBuiltinModule('node:child_process');
@@ -48,7 +48,7 @@ function run(
     child.once('error', reject);
     const stdout = tail(child.stdout, outputBytes);
     const stderr = tail(child.stderr, outputBytes);
-    // A script need not read what it gets.
+    // A script need not read its input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(input);
 
@@ -58,7 +58,7 @@ function run(
       try {
         if (child.pid !== undefined) process.kill(isWindows ? child.pid : -child.pid, 'SIGKILL');
       } catch {
-        // It has just ended.
+        // The process has already exited.
       }
     };
     const abort = (): void => kill('it was killed, because the member stops');

@@ -8,14 +8,11 @@ import { splitSource } from './prefixes.ts';
 import { runScript } from './run-script.ts';
 import { resolveSrv } from './srv.ts';
 
-/**
- * Where members may be found, asked anew each time: it answers their addresses. Rejects with an Error for
- * people.
- */
+/** A source of member addresses, which is queried anew each time. It rejects with a human-readable Error. */
 export interface Source {
-  /** As it was written. */
+  /** The source as the program wrote it. */
   readonly text: string;
-  /** An address has no port when the source names none, and is then tried like such a seed. */
+  /** An address has no port when the source names none. It is then tried like a seed without a port. */
   find(signal?: AbortSignal): Promise<string[]>;
 }
 

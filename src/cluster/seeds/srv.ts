@@ -38,7 +38,7 @@ function readResolvConf(): string {
   try {
     return process.getBuiltinModule('node:fs').readFileSync('/etc/resolv.conf', 'utf8');
   } catch {
-    // Windows has none.
+    // Windows has no resolv.conf.
     return '';
   }
 }

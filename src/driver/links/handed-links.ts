@@ -28,8 +28,9 @@ interface Handed {
 }
 
 /**
- * Runs links of requests on the program's thread. A request needs the other program anyway, so the engines' threads
- * would only add four crossings to its round trip. Commands for all other links are passed to the engine.
+ * Runs links of requests on the program's thread. A request needs the other program anyway, so passing through the
+ * engines' threads would only add four thread hops to its round trip. Commands for all other links are passed to the
+ * engine.
  */
 export class HandedLinks {
   readonly #port: HandedLinksPort;
@@ -58,7 +59,7 @@ export class HandedLinks {
       keys: this.#port.keys(),
       silentTicksMax,
       session: { handOver: () => false, isStalled: () => this.#port.isStalled(member) },
-      // No probe of a lease travels on it.
+      // Lease probes never travel on this link.
       mayConfirm: () => true,
       emit: (event) => this.#events.push(event),
       reject: report,

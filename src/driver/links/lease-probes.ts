@@ -6,7 +6,10 @@ import { LINK } from '../../wire/link.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
 
-/** If a member that was asked has crashed, all are asked this much later, with half of the lease left, ms. */
+/**
+ * If a probed member does not confirm, as after a crash, all members are probed this much later, ms. Half of the lease
+ * is left by then.
+ */
 const RETRY_MS = 200;
 /** A timer may fire this much too early, ms. */
 const EARLY_MS = 2;
@@ -27,7 +30,7 @@ export class LeaseProbes {
   readonly #ends: EngineCalls;
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
-  /** The program's clock minus ours, or less by the delay of a request. Less only shortens a lease. */
+  /** The program's clock minus ours. The delay of a request can make it too small, which only shortens a lease. */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
 
@@ -86,7 +89,7 @@ export class LeaseProbes {
       if (!(outcome instanceof Uint8Array)) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
-      // This saves the wake-up for the retry.
+      // Rescheduling now avoids a wake-up for the retry.
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {

@@ -18,7 +18,7 @@ import { whyFailed } from '../stream-problems.ts';
 export const TICK_MS = 1000;
 /** A side that has written nothing for this many ticks sends an empty record. */
 const KEEPALIVE_TICKS = 2;
-/** A side that keeps to its window never has this much waiting in the socket. */
+/** A side that respects its flow-control window never has this much waiting in the socket. */
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
 /** What a waiting record costs beside its bytes. It also bounds the number of small records. */
 const RECORD_COST_BYTES = 16;
@@ -51,7 +51,7 @@ export interface PeerLinkPort {
     | {
         /** Returns true when another thread runs the link from now on. */
         handOver(session: LinkSession): boolean;
-        /** True while the other side's program is blocked. It may be the one that writes the keepalives. */
+        /** True while the other side's program is blocked. That program may be responsible for the keepalives. */
         isStalled(): boolean;
       };
   /** False when the other side must get no receipt for a probe, because that would renew its lease. */

@@ -16,7 +16,7 @@ const SILENT_TICKS_MIN = 5;
 /** A link of requests also waits until the other side can have announced that its program is blocked. */
 const SESSION_TICKS_MIN = 10;
 
-/** Whoever has the calls that the links carry. */
+/** The side that makes and answers the calls on the links. */
 export interface LinkOwner {
   deliver(events: readonly LinkEvent[]): void;
   /** Takes a link of requests away from the engine. Returns false when it cannot. */
@@ -182,7 +182,8 @@ export class PeerLinks {
 
   #emit(event: LinkEvent): void {
     if (this.#isStopped) return;
-    // The program's thread is woken once per pass. The engine's own work has to count against the time for reading.
+    // The program's thread is woken only once per pass. The engine's own links deliver at once, so that their work
+    // counts against the time budget for reading.
     if (this.#kind !== LINK.program) this.#owner.deliver([event]);
     else if (this.#events.push(event) === 1) this.#world.soon(() => this.#flush());
   }
