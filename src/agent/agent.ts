@@ -35,16 +35,17 @@ import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
 /**
- * Members that hear late of our leave still get answers for this long, ms, and so do not suspect us first.
+ * After its leave the agent keeps answering for this long, so that members which hear of the leave late do not suspect
+ * it first, ms.
  */
 const LINGER_MS = 300;
-/** Time of the leave that is kept for closing sockets, ms. */
+/** The part of the time for leaving that is reserved for closing sockets, ms. */
 const CLOSE_MS = 500;
 
 export interface AgentSetup {
   readonly version: string;
   readonly settings: ReadSettings;
-  /** Reads the settings again, from where they came. */
+  /** Reads the settings again from their original sources. */
   readonly readAgain: () => ReadSettings;
 }
 
@@ -106,7 +107,7 @@ export class Agent implements AgentContext {
       this.#end = resolve;
       cluster.on('error', reject);
     });
-    // Whoever runs the agent hears of it there.
+    // The caller that runs the agent handles this rejection.
     this.ended.catch(() => undefined);
   }
 
@@ -123,7 +124,7 @@ export class Agent implements AgentContext {
     const { values, warnings } = setup.settings;
     const log = openLog(values);
     for (const warning of warnings) log.warn({}, warning);
-    // A mistake in the settings shows before the others hear of this member.
+    // Check the settings first, so that a mistake is reported before others learn of this member.
     const http = httpOptions(values);
     await refuseTaken(http.addresses);
     if (values.name !== undefined) await refuseTwin(values.name);
@@ -196,7 +197,7 @@ export class Agent implements AgentContext {
     return socket;
   }
 
-  /** The first lines that people read: who this is, where it is seen, and whether it has found the others. */
+  /** Logs the first lines: the agent's name, its addresses, and whether it has found other members. */
   welcome(): void {
     const { cluster, log } = this;
     const { through } = this.#first;
@@ -214,7 +215,7 @@ export class Agent implements AgentContext {
       );
     const page = addresses.find((one) => one.startsWith('http'));
     log.info({ server: kind, reason }, page ? `dashboard: ${page}` : 'there is no dashboard, because http is "off"');
-    // The members of a pool that refuses this agent are in its list all the same.
+    // A pool that refuses this agent still appears in the agent's member list.
     if (log.recent('warn').some(({ code }) => code === 'HEARSAY_JOIN_REFUSED')) return;
     const others = cluster.members().length - 1;
     const found = `${others} other ${others === 1 ? 'member' : 'members'}`;
@@ -222,7 +223,7 @@ export class Agent implements AgentContext {
     else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent keeps trying`);
     else {
       log.info({}, `alone: start another member with \`hearsay agent --join ${address.replace(/:7946$/, '')}\``);
-      // Without --bind an agent takes the next port only if somebody has this one.
+      // Without --bind, an agent takes a later port only if the default port is in use.
       if (!address.endsWith(':7946') && this.#settings.values.bind === undefined)
         log.info({}, 'port 7946 belongs to another process: to join that one, `hearsay agent --join 127.0.0.1`');
     }
@@ -234,7 +235,7 @@ export class Agent implements AgentContext {
       this.log.info({ changed: changed.join(', ') || 'nothing' }, 'settings reloaded');
       return changed;
     } catch (error) {
-      // Whoever sends SIGHUP gets no other answer.
+      // The log is the only feedback for the sender of a SIGHUP.
       this.log.error({}, `the settings stay as they are. ${(error as Error).message}`);
       throw error;
     }
@@ -244,7 +245,7 @@ export class Agent implements AgentContext {
     const changed = this.#settings.reload();
     const { values } = this.#settings;
     this.log.level = values.logLevel;
-    // The files may have changed, and their names not.
+    // The contents of the files may have changed even if their paths have not.
     this.#server?.replaceTokens(readTokens(values));
     const hasNewCertificate = this.#server?.renewCertificate() ?? false;
     await this.#operations.reload(values);
@@ -280,7 +281,7 @@ export class Agent implements AgentContext {
   }
 }
 
-/** Nobody knows a port that the system has just chosen, so such an agent continues no earlier run. */
+/** An agent on a port that the system chooses has a new address each time, so it does not resume an earlier run. */
 function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;
 }
@@ -297,7 +298,7 @@ async function startCluster(options: ClusterOptions, cancel = new AbortControlle
   }
 }
 
-/** Two agents of one name would be one member that is now here, now there. */
+/** Two agents with the same name would look like one member that flaps between two addresses. */
 async function refuseTwin(name: string): Promise<void> {
   if (!(await answers(socketPath(name)))) return;
   throw new HearsayError(

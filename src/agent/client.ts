@@ -8,11 +8,11 @@ const ANSWER_MS = 15_000;
 
 /** No agent answers. The message says what to do. */
 export class AgentUnreachable extends Error {
-  /** Of the command that needed it. */
+  /** The exit code of the command that needed the agent. */
   readonly exitCode = 3;
 }
 
-/** The agent answered that it will not, or cannot. */
+/** The agent has answered with an error. */
 export class AgentRefused extends Error {
   readonly exitCode = 1;
   readonly status: number;
@@ -42,7 +42,7 @@ export interface AskOptions {
 
 /** Asks an agent over HTTP, as any program can. */
 export class AgentClient {
-  /** For messages. */
+  /** The agent's address, for messages. */
   readonly at: string;
   readonly #where: RequestOptions;
   readonly #token: string | undefined;
@@ -101,7 +101,7 @@ export class AgentClient {
     return bytesOf(await this.#ask(method, path, options));
   }
 
-  /** An answer that goes on, line by line. Ends when the agent ends it, or when the signal aborts. */
+  /** Reads a streaming answer line by line. Ends when the agent ends it, or when the signal aborts. */
   async *lines(method: string, path: string, options: AskOptions = {}): AsyncGenerator<string, void> {
     let rest = '';
     try {
@@ -161,7 +161,7 @@ export class AgentClient {
     const given = Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined);
     const search = given.length > 0 ? `?${new URLSearchParams(given)}` : '';
     const isTls = this.#where.protocol === 'https:';
-    // Few need TLS, and loading it takes a while.
+    // TLS is rarely needed, and slow to load.
     const request = isTls ? (await import('node:https')).request : httpRequest;
     return new Promise((resolve, reject) => {
       const headers = {
@@ -192,7 +192,7 @@ export class AgentClient {
   }
 }
 
-/** Without a scheme, what the address leaves out is as for --http: this machine, and the agent's port. */
+/** An address without a scheme has the same defaults as --http: this machine, and the agent's port. */
 export function urlOf(address: string): string {
   if (/^https?:\/\//i.test(address)) return address;
   const parts = parseAddressParts(address);

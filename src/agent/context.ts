@@ -8,10 +8,10 @@ import type { LocalServices } from './services/local-services.ts';
 import type { ShardHealth } from './shard-health.ts';
 import type { SavedFiles } from './system/saved-files.ts';
 
-/** What a part of the agent counts. It is asked whenever somebody reads the metrics. */
+/** Returns the metrics of one part of the agent. It is called whenever the metrics are read. */
 export type MetricSource = () => readonly Metric[];
 
-/** What the faces of the agent (HTTP, metrics, handlers) know of it. */
+/** What the agent's interfaces (HTTP, metrics, handlers) know of it. */
 export interface AgentContext {
   readonly cluster: Cluster;
   /** Nodes and services of the whole cluster. */
@@ -39,13 +39,11 @@ export interface AgentContext {
   readonly metricSources: MetricSource[];
   /** The settings in use, each with its origin, without secrets. */
   readonly settings: Readonly<Record<string, { readonly value: unknown; readonly from: string }>>;
-  /**
-   * Reads the settings again, and applies those that can change while the agent runs. Answers what changed.
-   */
+  /** Reads the settings again, and applies those that can change while the agent runs. Returns what changed. */
   reload(): Promise<readonly string[]>;
   /**
-   * Sends bytes to the programs of all members. Scripts that wait for broadcasts hear of it here, too.
-   * Answers who has them.
+   * Sends bytes to the programs of all members, and also runs this agent's handlers for broadcasts. Resolves with the
+   * delivery counts.
    */
   broadcast(data: Uint8Array): Promise<Delivery>;
   /** Leaves the cluster and ends the process. `isForGood`: the next start does not return to this cluster by itself. */

@@ -4,7 +4,10 @@ import { printable } from '../util/printable.ts';
 import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
-/** Lines about members that say the same, in one second. When thousands join at once, the rest is counted. */
+/**
+ * Maximum number of identical log lines about members per second. When thousands join at once, the rest are only
+ * counted.
+ */
 const ALIKE_MAX = 20;
 const ALIKE_MS = 1000;
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
@@ -48,10 +51,7 @@ export class AgentLogbook implements AgentLog {
     this.#write('error', fields, msg);
   }
 
-  /**
-   * The logger for the agent's Cluster. The agent says itself that it has started and that it is a member, in
-   * words of its own.
-   */
+  /** The logger for the agent's Cluster. The agent logs its own messages for its start and its own join. */
   ofCluster(): Logger {
     const write = (level: LogLevel) => (fields: object, msg: string) => {
       const { backend, member, cluster } = fields as Fields;

@@ -6,8 +6,8 @@ const TICK_MS = 100;
 const TIMER_MS_MAX = 2 ** 30;
 
 /**
- * The same clock, but all that waits on it shares one timer of the system. So ten thousand waiting requests
- * and thousands of checks cost an entry in a table each. They run up to 100 ms late.
+ * Wraps a clock so that all its timers share one system timer. Ten thousand waiting requests and thousands of checks
+ * then cost only a table entry each. Timers fire up to 100 ms late.
  */
 export function withOneTimer(clock: Clock): Clock {
   const due = new Map<number, Set<() => void>>();
@@ -43,7 +43,7 @@ export function withOneTimer(clock: Clock): Clock {
     after: (ms, task) => {
       const tick = Math.ceil((clock.now() + ms) / TICK_MS);
       const entries = due.get(tick) ?? new Set();
-      // Its own function, because the same task may wait twice.
+      // A new closure, because the same task may be scheduled twice.
       const entry = (): void => task();
       due.set(tick, entries.add(entry));
       plan(tick);

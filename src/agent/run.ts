@@ -7,7 +7,7 @@ const STDERR = 2;
 /** Further members that `--dev` starts. */
 const DEV_NAMES = ['dev-2', 'dev-3'];
 
-/** Runs an agent as a process of its own, until a signal ends it. Answers the exit code. */
+/** Runs an agent as a process of its own, until a signal ends it. Resolves with the exit code. */
 export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<number> {
   const agents: Agent[] = [];
   const ending = new AbortController();
@@ -25,7 +25,7 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
     if (process.stderr.isTTY && isTerminalGone()) leave('SIGHUP');
     else for (const agent of agents) void agent.reload().catch(() => undefined);
   });
-  // The reader of the log may go. The agent stays.
+  // The agent keeps running when the reader of its log closes the pipe.
   process.stderr.on('error', () => undefined);
   const code = await live(agents, setup, isDev, ending.signal);
   if (code === 0 && ending.signal.aborted && hasLookups()) {

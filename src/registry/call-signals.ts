@@ -4,7 +4,7 @@ import type { Instance } from './types.ts';
 interface RunningCall {
   readonly controller: AbortController;
   readonly instance: Instance<unknown>;
-  /** The member whose death makes us look at this call again. */
+  /** When this member dies, the call is checked again. */
   member: string;
 }
 

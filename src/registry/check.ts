@@ -32,8 +32,8 @@ const FIELDS = ['run', 'http', 'tcp', 'everyMs', 'timeoutMs'];
 const EVERY_MS = 5000;
 const TIMEOUT_MS = 2000;
 /**
- * A check that often changes between failing and passing needs several passes in a row before its instance is
- * offered again, but never more than this. With this many its failures are forgotten.
+ * A flapping check needs several consecutive passes before its instance returns to the rotation, at most this many.
+ * This many passes also clear its history of failures.
  */
 const PASSES_MAX = 32;
 
@@ -100,7 +100,7 @@ export class Checker {
   #isPassing = true;
   #isEnded = false;
   #passes = 0;
-  /** Number of recent failures after it had worked. */
+  /** How often the check has recently gone from passing to failing. */
   #relapses = 0;
   /** Why the last run failed; '' when it passed. */
   problem = '';

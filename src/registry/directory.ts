@@ -36,7 +36,7 @@ interface Entry {
   readonly service: Service;
   /** undefined: it was deleted. */
   record: ServiceRecord | undefined;
-  /** What stands for it in the list of its service. */
+  /** The Instance that represents this entry in the list of its service. */
   instance: Instance | undefined;
 }
 

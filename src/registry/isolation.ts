@@ -1,6 +1,6 @@
 import type { Clock } from '../util/clock.ts';
 
-/** Members that are pinged first, and in all when one of those is late. */
+/** Number of members that are pinged first, and the total number when one of the first pings is late. */
 const FIRST_PINGS = 3;
 const PINGS = 16;
 /** A ping is late after this time, ms. That is before the fastest dead declaration. */

@@ -15,7 +15,7 @@ export interface MassLossOptions {
 
 /** Smaller clusters can lose half of their members for ordinary reasons. */
 const MEMBERS_MIN = 10;
-/** At least this many lost members must not have the failed service. */
+/** Minimum number of lost members that do not run the failed service. */
 const OTHERS_MIN = 3;
 
 interface Loss {
@@ -33,7 +33,7 @@ export interface MassLossPort {
   servicesOf(member: string): Iterable<string>;
   /** The instances of this dead member stay in the rotation. */
   keep(member: RegistryMember): void;
-  /** They leave it. */
+  /** The instances of this member leave the rotation. */
   drop(member: string): void;
   /** The protection begins, because this many members are lost or do not answer. */
   began(count: number, keepMs: number): void;
@@ -53,7 +53,7 @@ export class MassLossGuard {
   readonly #lost = new Map<string, Loss>();
   /** The lost members whose instances are still offered. */
   readonly #kept = new Set<string>();
-  /** The check goes through all members, so it is done only after a certain number of losses. */
+  /** The loss count at which the next check runs. The check scans all members, so it does not run for every loss. */
   #lookAt = 0;
   /** Ends the protection's timer; undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
@@ -94,7 +94,7 @@ export class MassLossGuard {
   noteDead(member: RegistryMember): void {
     const { name } = member;
     const nowMs = this.#port.clock.now();
-    // Such a death says nothing about our own network.
+    // A crash or a confirmed death says nothing about our own network.
     if (member.crashed || member.isConfirmed) this.noteLeft(name);
     else if (this.#live.delete(name)) {
       this.#lost.set(name, { member, atMs: nowMs });
@@ -199,7 +199,7 @@ export class MassLossGuard {
     );
   }
 
-  /** `live` are others; this node counts as live too. */
+  /** `live` excludes this node, which is added here. */
   #isMany(lost: number, live: number): boolean {
     return lost > (lost + live + 1) * this.#options.share;
   }

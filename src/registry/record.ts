@@ -68,7 +68,7 @@ export function isHost(value: unknown): value is string {
   return typeof value === 'string' && HOST.test(value);
 }
 
-/** Key of a record in the namespace of its member. A colon in the name is escaped, because one ends it. */
+/** Key of a record in the namespace of its member. A colon in the name is escaped, because a colon ends the name. */
 export function keyOf({ name, port, id }: Pick<ServiceRecord, 'name' | 'port' | 'id'>): string {
   const escaped = name.replace(/[%:]/g, encodeURIComponent);
   return id === '' ? `${escaped}:${port}` : `${escaped}:${port}/${id}`;
@@ -118,7 +118,7 @@ export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | un
     return undefined;
   if (!isObject(meta) || !areTexts(tags) || !isHost(host)) return undefined;
   const bootMs = Number.isSafeInteger(age) ? since - (age as number) : undefined;
-  // To freeze something again is a call into V8 all the same.
+  // Freezing an object that is already frozen still costs a call into V8.
   if (tags !== NO_TAGS) Object.freeze(tags);
   if (meta !== NO_META) Object.freeze(meta);
   return { name, id, host, port, status, tags, meta, weight, since, bootMs };

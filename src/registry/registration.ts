@@ -212,7 +212,7 @@ export class Registration implements AsyncDisposable {
   }
 }
 
-/** What a program says of its own service. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
+/** The record of a program's own service. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
 export function toRecord(service: ServiceOptions<string, object>, since: number): ServiceRecord {
   const { name, port, host = '', tags = [], meta = {}, weight = 1, check: _, ...rest } = service;
   checkHostName(name);
@@ -223,7 +223,7 @@ export function toRecord(service: ServiceOptions<string, object>, since: number)
   return checked({ name, id: '', host, port, tags, meta: meta as Meta, weight }, since, problems);
 }
 
-/** What an agent says of another program. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
+/** The record that an agent announces for another program. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
 export function toAnnounced(announcement: Announcement, since: number): ServiceRecord {
   const { name, id, host = '', port = 0, tags = [], meta = {}, weight = 1 } = announcement;
   checkName(name);

@@ -85,7 +85,7 @@ export class Upstream<M = Meta> {
   readonly #signals: CallSignals;
   readonly #prng: Prng;
   readonly #turns: WeightedTurns<Instance<M>>;
-  /** Retries have their own round, so that they do not disturb that of first tries. */
+  /** Retries have their own round robin, so that they do not disturb the order of first tries. */
   readonly #retries: WeightedTurns<Instance<M>>;
   readonly #draws: WeightedDraws<Instance<M>>;
   /** Failed instances, the earliest failure first, and until when they are avoided. */

@@ -22,14 +22,14 @@ export interface HeartbeatTableShape {
 export const ONE_ROW: HeartbeatTableShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
 
 /**
- * Keeps the heartbeats of one member, or of thousands. Engines write their rows through an offload. The addon's
- * socket sends and recognises the heartbeats, so JavaScript runs only for an alarm. take(), renew() and tend() are
- * the twin of that kernel, for node:dgram.
+ * Keeps the heartbeats of one member, or of thousands. Engines write their rows through an offload. The addon's socket
+ * sends and recognises the heartbeats, so JavaScript runs only for an alarm. take(), renew() and tend() are the
+ * TypeScript twin of the addon's kernel, for node:dgram.
  */
 export class HeartbeatTable {
   readonly shape: HeartbeatTableShape;
   readonly memory: Uint8Array;
-  /** Set by whoever calls tend(): `wakeMs` has become earlier. */
+  /** Called when `wakeMs` has moved earlier. The caller of tend() sets this callback. */
   onEarlier: () => void = () => {};
   readonly #f64: Float64Array;
   readonly #u16: Uint16Array;
@@ -55,7 +55,7 @@ export class HeartbeatTable {
     this.#set(HEARTBEAT_HEADER.wakeMs, NEVER);
   }
 
-  /** Sets the addon's clock to that of the engines. It stands at 0 until then. */
+  /** Sets the addon's clock to that of the engines. Until the first call it is stopped at 0. */
   setClock(nowMs: number, isRunning = true): void {
     this.#set(HEARTBEAT_HEADER.originMs, Number(process.hrtime.bigint()) / 1e6 - nowMs);
     this.#set(HEARTBEAT_HEADER.stoppedMs, isRunning ? NEVER : nowMs);
@@ -92,7 +92,7 @@ export class HeartbeatTable {
     return new HeartbeatTable.#Offload(this, row);
   }
 
-  /** A class, because V8 keeps an object literal with getters as a slow table. */
+  /** A class, because V8 keeps an object literal with getters in slow dictionary mode. */
   static readonly #Offload = class implements HeartbeatOffload {
     readonly #heartbeatTable: HeartbeatTable;
     readonly #row: number;
@@ -179,7 +179,7 @@ export class HeartbeatTable {
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, NEVER);
   }
 
-  /** Sends nothing and finishes only repeated heartbeats for this row until then. */
+  /** Until `untilMs`, this row sends nothing, and the addon handles only its repeated heartbeats. */
   pause(row: number, untilMs: number): void {
     this.#sendMs[row] = Math.max(this.#sendMs[row] as number, untilMs);
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, untilMs);
@@ -238,7 +238,7 @@ export class HeartbeatTable {
     this.#set(at + ROW.taken, this.#get(at + ROW.taken) + 1);
   }
 
-  /** Calls tend() whenever it is due, where no socket of the addon does. Returns the function that stops this. */
+  /** Calls tend() whenever it is due, for sockets other than the addon's. Returns a function that stops the timer. */
   run(
     clock: Pick<Clock, 'now' | 'after'>,
     send: (row: number, to: Address, packet: Uint8Array) => void,
@@ -287,7 +287,7 @@ export class HeartbeatTable {
   #send(row: number, nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): void {
     const at = this.#rowAt(row);
     const everyMs = this.#get(at + ROW.everyMs);
-    // The phase is kept. Otherwise all rows would fall into step after a pause.
+    // Keep the phase. Otherwise all rows would become synchronized after a pause.
     const dueMs = this.#sendMs[row] as number;
     this.#sendMs[row] = dueMs + (Math.floor((nowMs - dueMs) / everyMs) + 1) * everyMs;
     this.#set(at + ROW.sent, this.#get(at + ROW.sent) + 1);

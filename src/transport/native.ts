@@ -5,7 +5,7 @@ export interface NativeUdpSocket {
   port(): number;
   /** Receives a batch into the ring (udp-layout.ts). Returns the count, or -errno. */
   receive(ring: Uint8Array): number;
-  /** failed * 65536 + taken. */
+  /** Returns `failed * 65536 + taken`. */
   send(memory: Uint8Array, count: number): number;
   /** Reads refusals from the error queue into the ring, as descriptors. Returns the count. */
   errors(ring: Uint8Array): number;
@@ -16,13 +16,13 @@ export interface NativeUdpSocket {
   /** Sets the heartbeat table's timer again. */
   planHeartbeats(): void;
   /**
-   * From now on receive() finishes common datagrams of this row of the heartbeat table. `table` is a handle of the
-   * addon.
+   * From now on receive() handles common datagrams for this row of the heartbeat table on the fast path. `table` is a
+   * handle of the addon.
    */
   useTable(row: number, table: object): void;
   /**
-   * How those are sealed. null: without a key. With a cipher that is not the addon's, none is finished. Pings are
-   * answered only when `nonces` is the state of a source.
+   * Sets how fast-path datagrams are sealed. A null `cipher` means no encryption. With a cipher that is not the
+   * addon's, no datagram takes the fast path. Pings are answered only when `nonces` is the state of a nonce source.
    */
   useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array): void;
   ref(): void;
@@ -49,7 +49,9 @@ export function nativeUdp(): NativeUdpConstructor | undefined {
   return nativeClass<NativeUdpSocket, ConstructorParameters<NativeUdpConstructor>>('UdpSocket');
 }
 
-/** A second descriptor of a socket. undefined where nativeUdp() is, and when the process has none left. */
+/**
+ * Duplicates a socket's descriptor. undefined when nativeUdp() is undefined, or the process has no descriptors left.
+ */
 export function duplicateDescriptor(fd: number): number | undefined {
   const duplicate = nativeUdp() && (loadNative().addon?.['duplicateDescriptor'] as (fd: number) => number);
   const copy = duplicate?.(fd) ?? -1;

@@ -128,7 +128,7 @@ export class NetTransport implements Transport {
 
   /**
    * From now on sends and takes the heartbeats of this heartbeat table, which has one row. The addon's socket also
-   * finishes common datagrams. Call this after start().
+   * handles common datagrams on the fast path. Call this after start().
    * @internal
    */
   keepHeartbeats(

@@ -8,7 +8,7 @@ export interface PacketHandlers {
    * 0.0.0.0. `content` is the datagram without label and encryption, if the socket has decrypted it.
    */
   packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined, content?: Uint8Array): void;
-  /** The socket has finished a datagram itself, and the engine at this address has to act on it. */
+  /** The socket has handled a datagram on the fast path, and the engine at this address has to act on it. */
   updates?(localIp: Uint8Array | undefined): void;
   /** Called after a batch of packet() calls. */
   turn(): void;
@@ -55,8 +55,8 @@ export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 /** Maximum number of unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Datagrams are delivered in turns of about this many bytes. This is enough for all small datagrams of a
- * batch, and so little that no turn is long, whatever they contain (docs/limits.md).
+ * Datagrams are delivered in turns of about this many bytes. That is enough for a whole batch of small datagrams, and
+ * small enough to keep each turn short, whatever they contain (docs/limits.md).
  */
 export const TURN_BYTES = 8 * 1024;
 /** After turns of this many ms the event loop continues, so that timers and streams get their time. */

@@ -14,7 +14,7 @@ export function procDrops({ ip, port }: Address): number {
   return dropsByAddress(ip.length === 4 ? '/proc/net/udp' : '/proc/net/udp6').get(`${words}:${hex(port, 4)}`) ?? 0;
 }
 
-/** One reading answers for all sockets, because a load test asks for thousands in one turn. */
+/** One read serves all sockets, because a load test queries thousands of them in one turn. */
 function dropsByAddress(path: string): ReadonlyMap<string, number> {
   const known = tables.get(path);
   if (known !== undefined) return known;

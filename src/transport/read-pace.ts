@@ -8,11 +8,11 @@ export const READ_MS = 5;
  * that has data before it runs a timer. So a hundred streams that send at the same moment could stop the
  * engine, although each of their messages is within its limits.
  *
- * When the time of a pass is used up, streams wait in a line. TCP holds their senders back meanwhile.
+ * When the time of a pass is used up, streams wait in a queue. TCP holds their senders back meanwhile.
  */
 export class ReadPace {
   readonly #waiting: Readable[] = [];
-  /** The stream that has just left the line. */
+  /** The stream that was just taken from the queue. */
   #called: Readable | undefined;
   #spentMs = 0;
   #isPlanned = false;

@@ -83,8 +83,8 @@ export class StreamSlots {
   }
 
   /**
-   * The oldest stream of the host with the most streams, if this host will still have more than the new
-   * one's.
+   * The oldest stream of the host with the most streams, if that host will still have more streams than the host of the
+   * new stream.
    */
   #greedy(mayClose: (slot: Slot) => boolean, ofHost: number): Slot | undefined {
     const slot = this.#ofLargestHost(mayClose);

@@ -73,8 +73,8 @@ export class BatchedSocket implements PacketSocket {
   #resolveClosed: (() => void) | undefined;
 
   /**
-   * A socket that serves many nodes needs larger buffers of the system (`bufferBytes`), and delivers at least
-   * `passPackets` datagrams before timers have their turn, if there are so many.
+   * A socket that serves many nodes needs larger system buffers (`bufferBytes`). It delivers at least `passPackets`
+   * datagrams, if that many have arrived, before timers may run.
    */
   constructor(
     bind: Address,
@@ -121,8 +121,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * From now on the addon finishes common datagrams for this row of the heartbeat table, if the table is the addon's.
-   * Call this after keepHeartbeats(), with the same seal for all rows.
+   * From now on the addon handles common datagrams for this row on the fast path, if the member table is native. Call
+   * this after keepHeartbeats(), with the same seal for all rows.
    */
   useFastPath(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
     if (handle === undefined) return;
@@ -241,8 +241,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * An alarm runs outside of the timer phase. The libuv of Node 20 stays in that phase as long as any timer is
-   * due. Under overload the next one is due when a turn ends, so no socket would be read again.
+   * An alarm runs outside the timer phase. The libuv of Node 20 stays in that phase as long as any timer is due. Under
+   * overload the next timer is always due when a turn ends, so no socket would be read again.
    */
   #planAlarm(): void {
     if (this.#isAlarmPlanned) return;

@@ -13,9 +13,9 @@ export const DESCRIPTOR_FLAG = {
   unreachable: 1,
   /** localIp is known. */
   localKnown: 2,
-  /** The addon has finished the datagram. */
+  /** The addon has handled the datagram on the fast path. */
   taken: 4,
-  /** And the engine has to act on it. */
+  /** The engine has to act on a datagram that the addon has handled. */
   updates: 8,
   /** The addon has decrypted it. `result` bytes of content follow it in its slot. */
   opened: 16,

@@ -7,8 +7,8 @@
 /** Longest batch. It fits into one record of a link. */
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
- * Longest batch that fits into one datagram, beside names, label and encryption. It is the limit for a batch with a
- * message that would travel in a datagram if it were alone, and for each message.
+ * Longest batch that fits into one datagram, beside names, label and encryption. This limit applies to each message,
+ * and to any batch that contains a message short enough for a datagram of its own.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */

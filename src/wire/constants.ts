@@ -61,10 +61,11 @@ export const EXT = {
   fast: 16,
   /** Has opened a replicated map. */
   state: 32,
-  /** Bits 6 and 7: how long its process is paused at times (protocol §24.7). */
+  /** Bits 6 and 7: the length of the pauses that its process has had (protocol §24.7). */
   pauseShift: 6,
   /**
-   * Bits 8..31: the member increments them whenever it changes the word, so that receivers know the newest.
+   * Bits 8..31: a sequence number. The member increments it whenever it changes the flags, so that receivers can tell
+   * which are newest.
    */
   sequenceShift: 8,
 } as const;
@@ -107,13 +108,14 @@ export const DIGEST_KEY = 'Hd';
 /** What the accuser has observed. In a dead message these bits take the place of the capability flags. */
 export const EVIDENCE = {
   /**
-   * The member's host refuses connections. In an indirect ping it asks for that test, which a nack answers.
+   * The member's host refuses connections. In an indirect ping, this bit asks the indirect prober to test that, and a
+   * nack carries the result.
    */
   crashed: 16,
   /** The accuser reached a majority of the cluster while it did not reach the member. */
   confirmed: 32,
 } as const;
-/** Map key in the answer to a join: many others join too, and a list of them follows (protocol §24.5). */
+/** Map key in the answer to a join during a join burst: a list of the joining members follows (protocol §24.5). */
 export const BATCH_KEY = 'Hc';
 
 /**
@@ -158,8 +160,8 @@ export const META_BYTES_MAX = 512;
  */
 export const LEAP_MAX = 0x1000000;
 /**
- * Pause between two larger steps, ms. To bring a member to the largest incarnation, an attacker then has to send forged
- * updates to every member for minutes.
+ * Minimum time between two incarnation steps above LEAP_MAX, ms. To bring a member to the largest incarnation, an
+ * attacker then has to send forged updates to every member for minutes.
  */
 export const LEAP_PAUSE_MS = 1000;
 

@@ -188,7 +188,7 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }
 
-/** By the array of the key, which a keyring keeps for a long time. */
+/** Keyed by the identity of the key's array, which a keyring keeps for a long time. */
 const ciphers = new WeakMap<Uint8Array, Cipher>();
 
 export function cipherOf(key: Uint8Array): Cipher {

@@ -41,7 +41,10 @@ const BODY_BYTES_MAX = encryptedBytes(1, RECORD_DATA_BYTES);
 export const RECORD_FLAG = { encrypted: 1, wantsReceipt: 2, receipt: 4 } as const;
 const FLAGS_MAX = 7;
 
-/** All links of a thread share them: for a record that is written, and for one that arrives in several chunks. */
+/**
+ * Buffers that all links of a thread share: for the record being written, and for a record that arrives in several
+ * chunks.
+ */
 const outgoing = new SpareBuffer();
 const incoming = new SpareBuffer();
 
@@ -155,7 +158,7 @@ export class RecordReader {
   #body: Uint8Array | undefined;
   /** Bytes of the header, or of the body, that have arrived. */
   #filled = 0;
-  /** What followed the record at which `onRecord` has ended the reading. */
+  /** The bytes after the record at which `onRecord` stopped the reading. */
   unread: Uint8Array | undefined;
   #sequence = 0;
   #problem: number = REJECT.none;

@@ -30,15 +30,15 @@ export interface Ping {
 type Sourced = Pick<Ping, 'sourceAddr' | 'sourceNode' | 'sourcePort'>;
 
 export interface IndirectPing {
-  /** The prober's sequence number. The helper puts it into the ack or nack that it returns. */
+  /** The prober's sequence number. The indirect prober puts it into the ack or nack that it returns. */
   readonly seqNo: number;
   readonly target: Uint8Array | null;
-  /** 0: the port on which the helper itself listens. */
+  /** 0: the port on which the indirect prober itself listens. */
   readonly port: number;
   readonly node: Uint8Array;
   /** Whether the prober wants a nack. */
   readonly nack: boolean;
-  /** EVIDENCE bits that the helper is asked for. */
+  /** EVIDENCE bits that the indirect prober is asked for. */
   readonly evidence?: number;
   readonly sourceAddr: Uint8Array | null;
   readonly sourcePort: number;
@@ -139,7 +139,7 @@ export interface PingSource {
   readonly bytes: Uint8Array;
 }
 
-/** Encodes them. */
+/** Encodes the fields of a ping that identify its sender. */
 export function pingSource(ping: Sourced): PingSource {
   const out = new Uint8Array(SOURCE_KEYS_BYTES + (ping.sourceAddr?.length ?? 0) + ping.sourceNode.length);
   const w = writer.reset(out);

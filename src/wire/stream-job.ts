@@ -49,7 +49,7 @@ export type OpenOutcome =
 /** The functions that a job uses; by default those of lzw.ts and stream-body.ts. */
 export type Coders = Pick<SealOptions, 'compress' | 'decompress' | 'skipStructs'>;
 
-/** Those of a codec kernel. */
+/** The coders of a codec kernel. */
 export function codersOf(codec: Required<Coders>): Coders {
   return {
     compress: (source, out) => codec.compress(source, out),

@@ -29,9 +29,9 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
  */
 
 const FRAME_HEADER_BYTES = 5;
-/** The chunk with the end of a message may have so many more bytes. */
+/** The chunk that contains the end of a message may have up to this many further bytes. */
 const CHUNK_BYTES = 128 * 1024;
-/** One in so many bytes of unwritten space counts as held. */
+/** Allocated but unwritten capacity counts as held memory, divided by this number. */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 

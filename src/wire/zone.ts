@@ -8,7 +8,7 @@ const ZONE_NAME = /^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$/u;
 const LETTER_Z = 0x7a;
 const SECONDS = /^\d{1,12}$/;
 
-/** What a member says about its place. */
+/** The zone tags that a member announces. */
 export interface ZoneTags {
   readonly name: string;
   readonly startedS: number;

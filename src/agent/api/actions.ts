@@ -3,7 +3,7 @@ import type { AgentContext } from '../context.ts';
 import { HttpError, json, text } from '../http/answers.ts';
 import type { HttpResponse, Route } from '../http/port.ts';
 
-/** What changes the agent or the cluster. Paths are Consul's where it has them. */
+/** Routes that change the agent or the cluster. They use Consul's paths where Consul has them. */
 export function actionRoutes(agent: AgentContext): readonly Route[] {
   const { cluster, log } = agent;
   return [
@@ -48,7 +48,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
   ];
 }
 
-/** What the cluster refuses is the fault of the request. Its message says what to do. */
+/** Treats an error of the cluster as a client error. The error's message says what to do. */
 export async function refusing(run: () => Promise<HttpResponse>): Promise<HttpResponse> {
   try {
     return await run();

@@ -19,7 +19,7 @@ export interface ReachabilityAnswer {
   /** Round trips of the members that have answered, by name, ms. */
   readonly answered: Readonly<Record<string, number>>;
   readonly missing: readonly string[];
-  /** All members were asked for their list. `differ` have another one; `behind` names some of them. */
+  /** All members were asked for their member list. `differ` counts those with a different list; `behind` names some. */
   readonly agreement: {
     readonly answered: number;
     readonly same: number;
@@ -28,10 +28,10 @@ export interface ReachabilityAnswer {
   };
 }
 
-/** What operators ask the whole cluster. */
+/** Routes for operators that concern the whole cluster. */
 export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
   const { admin } = cluster;
-  /** Whoever asks meanwhile gets the same answer: all members are pinged once. */
+  /** Concurrent requests share one result, so all members are pinged only once. */
   let reaching: Promise<ReachabilityAnswer> | undefined;
   return [
     {

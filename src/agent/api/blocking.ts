@@ -7,7 +7,7 @@ import { withOneTimer } from '../one-timer.ts';
 
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
-/** What happens within this time wakes a client once. */
+/** Changes within this time are coalesced into one wake-up of a client, ms. */
 const QUIET_MS = 100;
 /** Queries whose index is remembered, besides those that a client is waiting on. */
 export const QUERIES_KEPT = 4096;
@@ -19,14 +19,14 @@ const END = '\0';
 export interface BlockingQuery<T = unknown> {
   /** What the answer depends on, such as `service/web`. */
   readonly subject: string;
-  /** It depends on everything that begins so. */
+  /** The answer depends on every subject with this prefix. */
   readonly isPrefix?: boolean;
   /** Distinguishes queries on the same subject: the options of the request. */
   readonly variant?: string;
   readonly read: () => T;
-  /** The index that follows from the answer, where there is one. It may grow while the answer stays. */
+  /** Derives an index from the answer, where that is possible. The index may grow while the answer is unchanged. */
   readonly indexOf?: (answer: T) => number | undefined;
-  /** It also depends on everything that begins so, but only while the answer is an empty list. */
+  /** While the answer is an empty list, it also depends on every subject with this prefix. */
   readonly subjectWhenEmpty?: string;
   /** Writes the answer. Default JSON.stringify(). */
   readonly toJson?: (answer: T) => string;
@@ -37,18 +37,18 @@ interface Topic {
   readonly blockingQuery: BlockingQuery;
   body: Buffer;
   index: number;
-  /** What indexOf() said. */
+  /** The last result of indexOf(). */
   otherIndex: number | undefined;
-  /** The indexes with which a client waits. */
+  /** A client that sends one of these indexes is up to date, and waits. */
   accepted: readonly number[];
-  /** What #changes was when this was read. */
+  /** The value of #changes when the answer was read. */
   readAt: number;
   readonly waiting: Set<() => void>;
 }
 
 type Answer = HttpResponse & { readonly body: Uint8Array };
 
-/** For all answers that can wait. */
+/** The query parameters of all routes that support blocking queries. */
 export const BLOCKING = {
   index: 'The X-Consul-Index of an earlier answer: block until the result changes.',
   wait: 'How long to wait, such as 30s. Default 5m, at most 10m.',
@@ -57,16 +57,16 @@ export const BLOCKING = {
 /**
  * Consul's blocking queries. Each answer has an index in the header X-Consul-Index; a client that sends it back as
  * `?index=` gets the next answer when something has changed, or after `?wait=`. Each query has an index of its own, so
- * nobody is woken by changes of something else. What it costs depends on the number of queries, not of clients.
+ * unrelated changes wake no client. The cost depends on the number of distinct queries, not of clients.
  */
 export class BlockingQueries {
   readonly #clock: Clock;
   readonly #topics = new Map<string, Topic>();
   /** The topics that clients wait on, by what they depend on. */
   readonly #watched = new PrefixIndex<Topic>();
-  /** What has changed and was not looked at. */
+  /** Subjects that have changed and are not processed yet. */
   readonly #changed = new Set<string>();
-  /** Counts what was noticed. Until it grows, nothing is read again. */
+  /** Counts the calls of notice(). No answer is read again until it grows. */
   #changes = 0;
 
   constructor(clock: Clock) {
@@ -85,7 +85,7 @@ export class BlockingQueries {
     return this.#change(topic, waitMs, caller);
   }
 
-  /** This may have changed: `service/web`. */
+  /** Reports that a subject, such as `service/web`, may have changed. */
   notice(what: string): void {
     this.#changes++;
     if (this.#changed.size === 0) this.#clock.after(QUIET_MS, () => this.#look());
@@ -110,14 +110,14 @@ export class BlockingQueries {
       readAt: -1,
       waiting: new Set(),
     };
-    // The one that was asked for last is the last.
+    // Move it to the end, so that the map is in least-recently-used order.
     this.#topics.delete(name);
     this.#topics.set(name, known);
     if (this.#topics.size > QUERIES_KEPT) this.#forgetOldest();
     return known;
   }
 
-  /** Looks at a few only, because all others may have somebody who waits. */
+  /** Checks only a few topics, because all the others may have waiting clients. */
   #forgetOldest(): void {
     for (const [name, topic] of [...take(this.#topics, 4)]) {
       this.#topics.delete(name);
@@ -126,7 +126,7 @@ export class BlockingQueries {
     }
   }
 
-  /** The index never goes back, also when the agent starts again: clients would begin from scratch. */
+  /** The index never decreases, even across a restart of the agent, because clients would then start from scratch. */
   #refresh(topic: Topic): void {
     if (topic.readAt === this.#changes) return;
     topic.readAt = this.#changes;
@@ -145,7 +145,7 @@ export class BlockingQueries {
   }
 
   #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
-    // It stays the same while anybody waits, because a changed answer wakes all.
+    // The prefix cannot change while clients wait, because a changed answer wakes them all.
     const prefix = watchedPrefixOf(topic);
     this.#watched.add(prefix, topic);
     return new Promise((resolve) => {

@@ -6,7 +6,7 @@ const UNREACHABLE = 'unreachable\nthe other members do not reach the address of 
 
 /** For orchestrators and load balancers. */
 export function healthRoutes(agent: AgentContext): readonly Route[] {
-  // The status stays 200: a restart would lose exactly what is not saved.
+  // The status stays 200, because a restart would lose the very data that could not be saved.
   const withProblems = (state: string): string => [state, ...agent.files.problems].join('\n');
   return [
     {

@@ -11,7 +11,7 @@ export class JsonList<T extends object> {
   #blocks: readonly Uint8Array[] = [];
   #bytes: Uint8Array = Buffer.from('[]');
 
-  /** `toJson`: what an item looks like. The same object looks the same for ever. */
+  /** `toJson` converts an item. It must always give the same result for the same object. */
   constructor(toJson: (item: T) => unknown) {
     this.#toJson = toJson;
   }

@@ -6,14 +6,14 @@ import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { bodyOf, isOn } from '../http/query.ts';
 import { refusing } from './actions.ts';
 
-/** The answer to `GET /v1/operator/keyring`: a list with this one, as Consul has it. */
+/** The answer to `GET /v1/operator/keyring` is a list with this single element, as in Consul. */
 export interface Keyring {
   readonly WAN: false;
   readonly Datacenter: string;
   readonly Segment: '';
   /** Members that do not answer, or cannot, and why. */
   readonly Messages: Readonly<Record<string, string>>;
-  /** How many members have each key. Consul names keys by themselves here, and hearsay by fingerprint. */
+  /** How many members have each key. Consul lists the keys themselves here, and hearsay their fingerprints. */
   readonly Keys: Readonly<Record<string, number>>;
   /** How many members encrypt with each key. */
   readonly PrimaryKeys: Readonly<Record<string, number>>;
@@ -87,7 +87,7 @@ function keyOf(request: HttpRequest): string {
   throw new HttpError(400, 'expected a body such as {"Key": "..."}, with a key in base64 or its fingerprint');
 }
 
-/** Says who has not followed, and what to do. */
+/** Says which members have not applied the key change, and what to do. */
 function rotationProblem({ missing }: KeyRotation): string {
   const many = `${missing.length} ${missing.length === 1 ? 'member has' : 'members have'} not followed:`;
   return [

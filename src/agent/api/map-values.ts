@@ -5,7 +5,7 @@ import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
 import { checkRoom } from './maps.ts';
 
-/** Less than a command waits for an answer, ms. */
+/** Shorter than the time that a CLI command waits for an answer, ms. */
 const SYNC_MS = 10_000;
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };
@@ -43,7 +43,7 @@ export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
       handle: withKey((map, key) => {
         const body = map.get(key);
         if (!body) throw new HttpError(404, `Map ${JSON.stringify(map.name)} has no key ${JSON.stringify(key)}.`);
-        // A browser must not take a value for a page.
+        // A browser must not interpret a value as a page.
         const headers = { 'content-type': 'application/octet-stream', 'x-content-type-options': 'nosniff' };
         return { status: 200, headers, body };
       }),
@@ -97,7 +97,7 @@ class ProgramMaps {
     const map = this.#cluster.map(name);
     const isSynced = await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).then(
       () => true,
-      // What has arrived is all that is left, and an operator must be able to repair it.
+      // The records that have arrived are all that is left, and an operator must be able to repair the map.
       (error: HearsayError) => error.code === 'ERR_MAP_INCOMPLETE',
     );
     if (isNew && map.peers.length === 0) {

@@ -9,7 +9,7 @@ import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
-/** Maps that viewers can have opened here, beside the agent's own: each takes memory. */
+/** Maximum number of maps that viewers can open here, beside the agent's own. Each takes memory. */
 const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
@@ -66,7 +66,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
     {
       method: 'POST',
       path: '/v1/hearsay/maps/:name',
-      // What it shows one may read anyway.
+      // Read access suffices, because it exposes only data that the caller may read anyway.
       access: 'read',
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
@@ -74,7 +74,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
           const name = params['name'] as string;
           checkRoom(cluster, name);
           const map = cluster.map(name);
-          // It is shown with what it has, when the others are slow.
+          // If the other members are slow, show the map with the records that have arrived so far.
           await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
           return json(await summarize(map, watch(map), clock));
         }),
@@ -100,7 +100,9 @@ export function checkRoom(cluster: Cluster, name: string): void {
     throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
 }
 
-/** For the time before this member watched the map, by the clock of the writer. 0: it has no values. */
+/**
+ * The time of the last write by the writer's clock, for writes before this member watched the map. 0 for an empty map.
+ */
 function lastWriteAt(map: ClusterMap): number {
   let last = 0;
   for (const { at } of map.records()) last = Math.max(last, at);

@@ -17,7 +17,7 @@ export interface ConsulMember {
   readonly DelegateMin: number;
   readonly DelegateMax: number;
   readonly DelegateCur: number;
-  /** What Consul's Status cannot say. */
+  /** The detailed state, which Consul's Status cannot express. */
   readonly State: StateName;
 }
 
@@ -40,7 +40,7 @@ export function toConsul(member: Member): ConsulMember {
   };
 }
 
-/** As in Serf, an empty text is the tag role. A member that has said nothing has none. */
+/** Serf reads empty metadata as an empty tag `role`. Here, a member without metadata has no tags. */
 export function saidTags({ meta, tags }: Member): Member['tags'] {
   return meta.length === 0 ? {} : tags;
 }

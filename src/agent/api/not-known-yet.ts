@@ -10,7 +10,7 @@ const WAIT_MS = 5000;
 
 interface Subject {
   readonly name: string;
-  /** The paths that answer from it. */
+  /** The paths whose answers depend on this subject. */
   readonly paths: RegExp;
   load(agent: AgentContext): Promise<unknown>;
 }
@@ -55,7 +55,7 @@ function gateOf({ name, load }: Subject, agent: AgentContext, clock: Clock): () 
   };
   return () => {
     if (state === 'known') return undefined;
-    // The route meets a failure again, and reports it.
+    // If loading fails, the route runs into the same failure and reports it.
     if (state === 'idle') void load(agent).then(open, open);
     state = 'loading';
     return new Promise((resolve, reject) => {

@@ -25,7 +25,7 @@ import { trafficRoute } from './traffic.ts';
 import { viewRoutes } from './view.ts';
 import { zonesRoute } from './zones.ts';
 
-/** Everything that the agent can be asked over HTTP. */
+/** All HTTP routes of the agent. */
 export function routesOf(agent: AgentContext, view: View, clock: Clock): readonly Route[] {
   const routes = withOpenApi([
     selfRoute(agent),

@@ -12,7 +12,7 @@ const PROBLEMS_MAX = 100;
 /** The worst first. */
 const ORDER: readonly ServiceInstance['status'][] = ['failed', 'critical', 'draining', 'warning', 'passing'];
 
-/** The services of the cluster, for people who look for a fault. */
+/** Routes that show the services of the cluster, for troubleshooting. */
 export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
   const summarize = (service: ServiceState): ServiceSummary => {
     const all = instancesOf(service);

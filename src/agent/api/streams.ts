@@ -33,7 +33,7 @@ export interface EventLine {
 /** Zone events are reported in the log, and layer events by programs. */
 type StreamedEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
 
-/** Answers that go on until the client goes: one JSON on each line. */
+/** Streaming routes: they send one JSON value per line until the client disconnects. */
 export function streamRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
   return [
     {
@@ -69,7 +69,7 @@ async function* eventLines(
     const { member: name, ownStatus: kind, host, port } = instance;
     lines.push({ at: Date.now(), kind, name, address: formatHostPort(host, port), text: instanceText(instance) });
   });
-  // This ends when the client goes, and when the cluster stops.
+  // This ends when the client disconnects or the cluster stops.
   const followMembers = async (): Promise<void> => {
     for await (const event of cluster.events({ signal })) {
       if (event.type !== 'layer' && !('zone' in event))
@@ -81,7 +81,7 @@ async function* eventLines(
     lines.close();
   };
   followMembers().then(end, end);
-  // Who reads the members after this line misses no change.
+  // A client that reads the members after this line misses no change.
   yield { at: Date.now(), kind: 'listening', name: cluster.name, address: cluster.self.address };
   yield* lines;
 }

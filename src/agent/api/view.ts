@@ -5,7 +5,7 @@ import type { MemberDetails } from '../view/messages.ts';
 import type { View } from '../view/view.ts';
 import { toInstance } from './services.ts';
 
-/** What the dashboard shows, for it and for programs of others. */
+/** The data of the dashboard, which other programs may read too. */
 export function viewRoutes({ cluster, catalog }: AgentContext, view: View): readonly Route[] {
   return [
     {

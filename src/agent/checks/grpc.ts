@@ -55,7 +55,7 @@ export async function checkGrpc(
   }
 }
 
-/** A message with the field 1, a text, behind its length. */
+/** A length-prefixed protobuf message whose field 1 is the service's name. */
 function checkRequest(service: string): Buffer {
   const name = Buffer.from(service);
   const length = name.length < 128 ? [name.length] : [(name.length & 127) | 128, name.length >> 7];
@@ -65,7 +65,7 @@ function checkRequest(service: string): Buffer {
   return Buffer.concat([head, message]);
 }
 
-/** The field 1, a small number. It is left out when it is 0. */
+/** Reads protobuf field 1, a small integer. It is omitted when it is 0. */
 function statusIn(message: Uint8Array): number {
   return message[0] === 0x08 ? (message[1] as number) : 0;
 }

@@ -54,7 +54,7 @@ function ask(way: HttpWay, url: URL, signal: AbortSignal): Promise<IncomingMessa
     ...(host === undefined ? {} : { host }),
     ...(body === '' ? {} : { 'content-length': Buffer.byteLength(body) }),
   };
-  // Each check opens a connection of its own: that this works is a part of being healthy.
+  // Each check opens its own connection, because accepting connections is part of being healthy.
   const options = { method, signal, headers, agent: false };
   return new Promise((resolve, reject) => {
     const sent =

@@ -1,6 +1,6 @@
 import type { CheckStatus } from '../services/definition.ts';
 
-/** What is kept of the output of a check. */
+/** Maximum number of bytes of a check's output that are kept. */
 export const OUTPUT_BYTES = 4096;
 
 export interface CheckResult {

@@ -7,7 +7,7 @@ import { checkHttp } from './http.ts';
 import { type CheckResult, OUTPUT_BYTES } from './result.ts';
 import { targetOf, tlsOptions } from './target.ts';
 
-/** Ways that the agent goes by itself. */
+/** The kinds of checks that the agent runs itself. */
 export type ActiveWay = Exclude<CheckWay, { readonly type: 'ttl' | 'alias' | 'fixed' }>;
 
 /** Checks once. Never rejects, and ends soon after `timeoutMs` whatever the other side does. */

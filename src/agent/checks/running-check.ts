@@ -6,7 +6,7 @@ import { Slots } from './slots.ts';
 
 /** Checks that run at the same time. A script is a process, a connection only a socket. */
 const [SCRIPTS_MAX, CONNECTIONS_MAX] = [32, 1000];
-/** How often an alias looks at what it stands for, ms. */
+/** How often an alias check reads the status of its target, ms. */
 const ALIAS_MS = 1000;
 
 type AliasWay = Extract<CheckWay, { readonly type: 'alias' }>;
@@ -18,9 +18,9 @@ export class CheckHost {
   readonly scripts = new Slots(SCRIPTS_MAX);
   readonly connections = new Slots(CONNECTIONS_MAX);
   readonly statusOf: (way: AliasWay) => CheckResult;
-  /** There is a new result. `isNew`: with another status. */
+  /** Called for each result. `isNew` is true when the status has changed. */
   readonly changed: (check: RunningCheck, isNew: boolean) => void;
-  /** The check was critical for so long that its service has to go. */
+  /** The check has been critical for so long that its service must be deregistered. */
   readonly givenUp: (check: RunningCheck) => void;
 
   constructor(clock: Clock, on: Pick<CheckHost, 'statusOf' | 'changed' | 'givenUp'>) {
@@ -40,7 +40,7 @@ export class RunningCheck {
   output: string;
   #successes = 0;
   #failures = 0;
-  /** When somebody said last that it works, for checks with a time to live. */
+  /** For a TTL check: when its status was last reported. */
   #reportedMs: number;
   #isSecond = true;
   #forgetNext = (): void => undefined;
@@ -60,7 +60,7 @@ export class RunningCheck {
     return this.#status;
   }
 
-  /** When somebody last said how it is, ms since 1970. */
+  /** When the status was last reported, ms since 1970. */
   get reportedAt(): number {
     const { clock } = this.#host;
     return Math.round(clock.wallMs() - (clock.now() - this.#reportedMs));
@@ -81,7 +81,7 @@ export class RunningCheck {
     this.#forgetGivingUp();
   }
 
-  /** Somebody says how it is, which only checks with a time to live allow. */
+  /** Takes a reported status. Only TTL checks allow this. */
   report(status: CheckStatus, output: string): void {
     this.#reportedMs = this.#host.clock.now();
     this.#set(status, output.slice(0, OUTPUT_BYTES));
@@ -100,7 +100,7 @@ export class RunningCheck {
       this.#judge(result);
     }
     const everyMs = way.type === 'alias' ? ALIAS_MS : this.definition.everyMs;
-    // Checks that were registered together do not go on together.
+    // Jitter, so that checks which were registered together do not keep running at the same moment.
     const pauseMs = this.#isSecond ? everyMs * Math.random() : everyMs;
     this.#isSecond = false;
     this.#forgetNext = clock.after(Math.max(0, startedAt + pauseMs - clock.now()), () => void this.#run(way));
@@ -151,7 +151,7 @@ export class RunningCheck {
       this.#forgetGivingUp = this.#host.clock.after(deregisterAfterMs, () => this.#host.givenUp(this));
   }
 
-  /** Nobody has to reset a timer with each report: what was reported meanwhile is looked at here. */
+  /** Reports do not reset the timer. Instead, this checks whether one has arrived meanwhile. */
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     if (leftMs <= 0 && this.#status !== 'critical') this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);

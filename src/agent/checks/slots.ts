@@ -1,4 +1,4 @@
-/** Runs so many tasks at the same time; the others wait for their turn. */
+/** A semaphore: runs a limited number of tasks concurrently, and queues the others. */
 export class Slots {
   readonly #size: number;
   readonly #waiting: (() => void)[] = [];
@@ -14,7 +14,7 @@ export class Slots {
     try {
       return await task();
     } finally {
-      // The one that waits takes over this place.
+      // The next waiting task takes over this slot.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#busy--;

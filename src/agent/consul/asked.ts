@@ -23,7 +23,7 @@ export const LISTED = {
 /** The query parameters of lists that can be filtered. */
 export const FILTER = { ...LISTED, filter: 'Only entries that match this expression, written as for Consul.' };
 
-/** Options that choose other entries, so that their answers have an index of their own. */
+/** Query parameters that change which entries are selected, so that their answers need their own index. */
 const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'keys', 'separator', 'recurse', 'filter'];
 
 /** Answers a list at once, or when it has changed. `isFiltered`: the query applies `?filter=` itself. */
@@ -69,7 +69,7 @@ export function isChosenNode({ catalog }: ConsulContext, query: URLSearchParams,
   });
 }
 
-/** Whether the nearest have to come first. Only for this agent it is known without asking others. */
+/** Whether to sort the nearest first. Only distances from this agent are known without asking other members. */
 export function isNearFirst(query: URLSearchParams, self: string): boolean {
   const near = query.get('near');
   if (near === null || near === '') return false;

@@ -26,7 +26,7 @@ export async function coordinatesOf({ cluster }: Pick<ConsulContext, 'cluster'>)
 
 export function coordinateRoutes(context: ConsulContext): readonly Route[] {
   const { catalog } = context;
-  /** Coordinates drift all the time. A client that waits gets the newest when its time is over. */
+  /** Coordinates drift all the time, so a blocking query returns the newest ones only at its timeout. */
   const route = (path: string, summary: string, choose: (all: ConsulCoordinate[], name: string) => unknown): Route => ({
     method: 'GET',
     path: `/v1/coordinate/${path}`,

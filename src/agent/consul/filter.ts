@@ -1,11 +1,11 @@
 import { HttpError } from '../http/answers.ts';
 
-/** Each step into a pair of brackets costs a call, and anybody may ask. */
+/** Limits the length of a filter, because each level of brackets recurses and the input is untrusted. */
 const CHARACTERS_MAX = 1000;
 /** Texts in quotes, operators and brackets, and words such as `Service.Meta.role` or `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;
 const EXAMPLE = 'Write for example Service.Tags contains "v2" and Service.Meta.role == "db".';
-/** Their fields have any name. */
+/** Objects whose fields may have any name. */
 const FREE = /Meta$|Addresses$|Proxy$|^Definition$/;
 
 type Test = (entry: unknown) => boolean;
@@ -117,7 +117,7 @@ export function filterOf(query: URLSearchParams): Filter | undefined {
   return text ? new Filter(text) : undefined;
 }
 
-/** Those that `?filter=` wants. */
+/** The entries that match `?filter=`. */
 export function filtered<T extends object>(all: readonly T[], query: URLSearchParams): readonly T[] {
   const filter = filterOf(query);
   if (filter && all[0]) filter.assertFits(all[0]);
@@ -161,7 +161,7 @@ function equals(text: string): Test {
   return (value) => value !== undefined && String(value) === text;
 }
 
-/** A list has it, a text has it within, or metadata have this name. */
+/** Matches a list with this element, a string with this substring, or metadata with this key. */
 function contains(text: string): Test {
   return (value) => {
     if (Array.isArray(value) || typeof value === 'string') return value.includes(text);

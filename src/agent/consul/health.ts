@@ -18,7 +18,7 @@ import {
 export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
   const { catalog, cluster, services } = context;
 
-  /** This agent lists its own checks of the whole member. Of others it knows only about maintenance. */
+  /** Only this agent's own node-level checks are listed. For other members, only maintenance is known. */
   const checksOfNode = (node: Member, instances: readonly Instance[], isStale = false): ConsulCheck[] => {
     const serf = toSerfCheck(node, isStale);
     if (node.isSelf) return [serf, ...services.checksOf('').map((running) => toCheck(running, node.name))];

@@ -7,14 +7,14 @@ import { SortedKeys } from './sorted-keys.ts';
 const MARKS_MAX = 1024;
 
 /**
- * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss a
- * deletion, and a write of another agent that arrives after a later one, so these leave a mark.
+ * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss deletions,
+ * and writes of other agents that arrive out of order, so both are recorded as marks.
  */
 export class KvIndex {
   keys = new SortedKeys();
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #marks = new Map<string, number>();
-  /** What happened before this is not known by key. */
+  /** Changes before this index are not tracked by key. */
   #floor = 0;
   /** The index of the latest change of any key. */
   #latest = 0;
@@ -23,7 +23,7 @@ export class KvIndex {
     this.#clock = clock;
   }
 
-  /** From now on changed() hears of every change. */
+  /** Reads the initial state. From now on, changed() must be called for every change. */
   begin(map: ClusterMap): void {
     const entries = entriesBelow(map, '');
     const times = entries.map(({ modifiedAt }) => modifiedAt);

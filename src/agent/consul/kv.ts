@@ -10,9 +10,9 @@ import { warningHeaders } from '../system/saved-files.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
 import { KvIndex } from './kv-index.ts';
 
-/** What one answer may have of values. */
+/** Maximum number of bytes of values in one answer. */
 const ANSWER_BYTES_MAX = 16 << 20;
-/** Writing only if nobody else has is what a map without consensus cannot promise. */
+/** A map without consensus cannot guarantee conditional writes or locks. */
 const NEED_CONSENSUS = ['cas', 'acquire', 'release'] as const;
 
 /** The entries of an answer. With `keys`, it shows only these. */

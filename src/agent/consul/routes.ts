@@ -28,7 +28,7 @@ const REFUSED: Readonly<Record<string, string>> = {
     'PUT /v1/agent/service/deregister/ID removes a service at its agent. `hearsay prune` removes members that have failed.',
 };
 
-/** What programs that were written for Consul ask. Paths and answers are Consul's. */
+/** The routes for programs that were written for Consul. Paths and answers are Consul's. */
 export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[] {
   const { cluster, catalog, services, kv, log } = agent;
   const blocking = new BlockingQueries(clock);

@@ -17,7 +17,7 @@ export function consulVersion(version: string): string {
   return `${API_LEVEL}+hearsay.${version.replaceAll('+', '.')}`;
 }
 
-/** A UUID that follows from the member's name, so that all agents give the same. */
+/** A UUID that is derived from the member's name, so that all agents report the same one. */
 export function nodeIdOf(name: string): string {
   const hex = createHash('sha256').update(name).digest('hex');
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
@@ -43,7 +43,7 @@ export function toNode({ name, host, tags }: Member, datacenter: string): object
   };
 }
 
-/** Programs that register themselves have no id, so theirs is the one that no other in the cluster has. */
+/** Services that programs register themselves have no id, so they use the instance's cluster-wide unique id. */
 export function serviceIdOf({ id, member, name, port }: Instance): string {
   return id.slice(`${member}/${keyOf({ name, port, id: '' })}/`.length) || id;
 }
@@ -128,8 +128,8 @@ export function toCheck(
 }
 
 /**
- * Whether the member lives. A suspected one may well do, so it passes. `isStale`: this agent suspects its own
- * network, and goes on with what it knew last.
+ * The check for whether the member is alive. A suspected member may well be alive, so it passes. With `isStale`, this
+ * agent suspects its own network, and reports the last known state.
  */
 export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
   const isAlive = status === 'alive' || status === 'suspect' || isStale;
@@ -147,8 +147,8 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
 }
 
 /**
- * What all checks of an instance come to, as the last in the list. Only its own agent knows them one by one,
- * and so how it is checked and why it does not pass.
+ * The combined result of all checks of an instance, which comes last in the list. Only the instance's own agent knows
+ * the individual checks, and so how it is checked and why it does not pass.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
   const { member, name, ownStatus } = instance;

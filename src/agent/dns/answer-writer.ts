@@ -4,15 +4,15 @@ import type { Query } from './query.ts';
 const IS_ANSWER = 0x80;
 const IS_AUTHORITY = 0x04;
 const IS_CUT = 0x02;
-/** The kind of question, and whether the client wants recursion: an answer repeats them. */
+/** The header bits that an answer copies from the query: the opcode and "recursion desired". */
 const REPEATED = 0x79;
-/** Two bytes that begin so say where the rest of a name stands. */
+/** The top bits of a compression pointer, two bytes that give the offset of the rest of a name. */
 const POINTER = 0xc000;
 /**
  * The record of EDNS without its data: the root's name, type, size, upper bits of the result, version, flags.
  */
 const EDNS_BYTES = 11;
-/** The last record is written first and found too long then. */
+/** Spare room, because a record is written before it is found to exceed the limit. */
 const SLACK_BYTES = 2048;
 const TEXT_BYTES = 255;
 
@@ -31,7 +31,7 @@ export class AnswerWriter {
   #limit = 0;
   /** A record did not fit, so no further one is written. */
   #isFull = false;
-  /** It was one of those that answer the question, so the client has to ask again over TCP. */
+  /** The record that did not fit was in the answer section, so the client has to retry over TCP. */
   #isCut = false;
 
   /** Begins with the question. `limit`: longest answer that this client takes. */
@@ -89,13 +89,13 @@ export class AnswerWriter {
     this.#bytes[this.#at++] = 0;
   }
 
-  /** A name without pointers, as some types of data need it. `encoded` is that of encodeName(). */
+  /** Writes a name without compression, as some record types require. `encoded` is the result of encodeName(). */
   fullName(name: string, encoded: Uint8Array): void {
     if (!this.#names.has(name)) this.#note(name);
     this.raw(encoded);
   }
 
-  /** Later names can point to this one, if it is not too far behind. */
+  /** Later names can point to this one, if its offset fits into a pointer. */
   #note(name: string): void {
     if (this.#at < POINTER >> 2) this.#names.set(name, this.#at);
   }

@@ -19,7 +19,7 @@ export type Asked =
   /** `service.hearsay`: there are names below it. */
   | { readonly kind: 'parent' }
   | { readonly kind: 'nothing' }
-  /** A name of the rest of the world. */
+  /** A name outside the domains of this server. */
   | { readonly kind: 'foreign' };
 
 const PARENT: Asked = { kind: 'parent' };
@@ -79,7 +79,7 @@ function readAddress(labels: readonly string[]): Asked {
   return { kind: 'address', ip: Buffer.from(hex, 'hex') };
 }
 
-/** Addresses stand backwards in these names: the numbers of IPv4, or the hexadecimal digits of IPv6. */
+/** Addresses are reversed in these names: the octets of IPv4, or the hexadecimal digits of IPv6. */
 function readReverse(labels: readonly string[]): Asked {
   const [family, ...parts] = labels.toReversed();
   if (family !== 'in-addr' && family !== 'ip6') return FOREIGN;

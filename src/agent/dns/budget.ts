@@ -3,7 +3,7 @@ import { DNS_LIMITS } from './limits.ts';
 
 const SECOND_MS = 1000;
 
-/** How much each address may still get over UDP in this second. */
+/** Rate limit for UDP answers: the bytes that each address may still get in this second. */
 export class Budget {
   readonly #spent = new Map<string, number>();
   readonly #ownHost: string;
@@ -23,7 +23,8 @@ export class Budget {
     }
     const spent = this.#spent.get(host);
     if (spent === undefined && this.#spent.size >= DNS_LIMITS.addresses) return 0;
-    // No answer is cut short by the end of the budget: a client that uses a part takes the rest for gone.
+    // No answer is shortened to fit the remaining budget, because a client that uses a partial answer would consider
+    // the missing instances gone.
     return (spent ?? 0) + DNS_LIMITS.remoteAnswerBytes <= DNS_LIMITS.bytesPerSecond ? DNS_LIMITS.remoteAnswerBytes : 0;
   }
 
@@ -33,7 +34,7 @@ export class Budget {
     this.#spent.set(host, (spent ?? 0) + bytes);
   }
 
-  /** An answer to these never leaves the machine, so a forged sender harms nobody else. */
+  /** An answer to these addresses never leaves the machine, so a spoofed source address harms nobody else. */
   #isLocal(host: string): boolean {
     return host === this.#ownHost || /^(::ffff:)?127\.|^::1$/.test(host);
   }

@@ -30,7 +30,7 @@ export async function startDns(
   const responder = new Responder(new Names(cluster, catalog, systemClock(true)), {
     domains: consulCompat ? ['consul', 'hearsay'] : ['hearsay'],
     ttl: Math.floor(dnsTtl / 1000),
-    // A resolver that asks for the server must not be sent to an address that means "all".
+    // A resolver that asks for the server's address must not get a wildcard address.
     server: /^(0\.0\.0\.0|::)$/.test(host) ? cluster.self.host : host,
   });
   try {
@@ -47,7 +47,7 @@ export async function startDns(
     );
     return server;
   } catch (error) {
-    // A Consul of this machine may have the port. Somebody who names a port has to hear of it.
+    // A Consul agent on this machine may have the default port. That is an error only if the port was configured.
     if (dns !== undefined) throw error;
     log.warn({}, `${(error as Error).message}. Is there a Consul? --dns names another address`);
     return undefined;

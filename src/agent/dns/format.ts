@@ -13,7 +13,7 @@ export const TYPE = {
   ANY: 255,
 } as const;
 
-/** The result of a question. `badVersion` needs EDNS: the header has space for four bits. */
+/** Response codes. `badVersion` needs EDNS, because the header has only four bits for the code. */
 export const RCODE = {
   ok: 0,
   formatError: 1,
@@ -24,7 +24,7 @@ export const RCODE = {
   badVersion: 16,
 } as const;
 
-/** What other programs call the results. */
+/** The standard names of the response codes. */
 export const RESULT_NAMES: Readonly<Record<number, string>> = {
   [RCODE.ok]: 'NOERROR',
   [RCODE.formatError]: 'FORMERR',

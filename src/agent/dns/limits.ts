@@ -5,8 +5,8 @@ export const DNS_LIMITS = {
   /** A connection without traffic is closed after this time, ms. */
   idleMs: 10_000,
   /**
-   * Bytes over UDP to one address of another machine in a second. Packets can name a wrong sender, who would
-   * get the answers. Beyond this limit an answer only says "ask again over TCP".
+   * Bytes over UDP to one address of another machine in a second. The source address can be spoofed, and its owner
+   * would get the answers. Beyond this limit an answer only says "ask again over TCP".
    */
   bytesPerSecond: 262_144,
   /** One answer over UDP to another machine. It has space for about 180 SRV records. */

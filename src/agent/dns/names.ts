@@ -14,7 +14,7 @@ interface NodeIndex {
   /** Names that only have others below them: `example.com` when there is a member `db.example.com`. */
   readonly parents: ReadonlySet<string>;
   readonly byHost: ReadonlyMap<string, readonly Member[]>;
-  /** Of each member, by its name as it is. */
+  /** The datacenter of each member, by its name in the original letter case. */
   readonly datacenters: ReadonlyMap<string, string>;
   /** The datacenter of this agent. undefined: there is only one. */
   readonly own: string | undefined;
@@ -45,8 +45,8 @@ export class Names {
   }
 
   /**
-   * Instances that accept calls. Without a datacenter: those of ours, or all when ours has none. undefined:
-   * the services of the other members are not here yet, so nobody can say that there are none.
+   * Instances that accept calls. Without a datacenter: those of ours, or all when ours has none. undefined: the
+   * services of the other members have not arrived yet, so an empty result could be wrong.
    */
   instances(service: string, tag: string | undefined, datacenter: string | undefined): readonly Instance[] | undefined {
     const { registry } = this.#catalog;

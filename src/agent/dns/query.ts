@@ -36,8 +36,8 @@ const RECORD_BYTES = 10;
 const scratch = Buffer.alloc(NAME_BYTES);
 
 /**
- * Reads a packet of a client. undefined: nobody must answer it, or two servers could go on answering each
- * other for ever. Reads each byte at most once, whatever the packet says.
+ * Reads a packet of a client. Returns undefined for a packet that must get no answer, because two servers could
+ * otherwise answer each other forever. Reads each byte at most once, whatever the packet says.
  */
 export function readQuery(packet: Uint8Array): Query | undefined {
   if (packet.length < HEADER_BYTES || ((packet[2] as number) & IS_ANSWER) !== 0) return undefined;
@@ -68,13 +68,13 @@ function unreadable(problem: number): Query {
 function problemOf(type: number, netClass: number, version: number): number {
   if (version !== 0) return RCODE.badVersion;
   if (netClass !== CLASS.internet && netClass !== CLASS.any) return RCODE.refused;
-  // Transfers of whole zones, and types that are no data.
+  // Zone transfers and other meta-types are not implemented.
   return type >= 128 && type < TYPE.ANY ? RCODE.notImplemented : RCODE.ok;
 }
 
 /**
- * Writes the name of the question into `scratch`. Returns where it ends, or -1. No name stands before the
- * first one, so a pointer is an error there and none is ever followed.
+ * Writes the name of the question into `scratch`. Returns where it ends, or -1. No name precedes the question, so a
+ * compression pointer is an error here and is never followed.
  */
 function readName(packet: Uint8Array, from: number): number {
   let at = from;
@@ -82,7 +82,7 @@ function readName(packet: Uint8Array, from: number): number {
     const length = packet[at] as number;
     if (length === 0) return at + 1;
     const end = at + 1 + length;
-    // It also stops a length of undefined, beyond the end of the packet.
+    // The negated comparison also rejects an undefined length, beyond the end of the packet.
     if (!(length <= LABEL_BYTES) || end >= packet.length || end - from >= NAME_BYTES) return -1;
     if (at > from) scratch[at - from - 1] = DOT;
     for (at++; at < end; at++) scratch[at - from - 1] = plain(packet[at] as number);
@@ -103,7 +103,7 @@ interface Edns {
 
 const BROKEN = 'broken';
 
-/** The record of EDNS, which may stand behind the question among others. */
+/** Finds the EDNS record among the records that follow the question. */
 function findEdns(packet: Uint8Array, from: number): Edns | typeof BROKEN | undefined {
   let found: Edns | undefined;
   let at = from;

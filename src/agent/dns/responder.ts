@@ -11,7 +11,7 @@ import { type Query, readQuery } from './query.ts';
 export interface ResponderOptions {
   /** Such as `['consul', 'hearsay']`. Names of members at an address are in the first one. */
   readonly domains: readonly string[];
-  /** How long others may keep an answer, s; also one that says "there is none". */
+  /** The TTL of answers, including negative ones, s. */
   readonly ttl: number;
   /** IP of this server, for those who ask for it. */
   readonly server: string;
@@ -29,7 +29,7 @@ interface Target {
 const PRIORITY = 1;
 /** Longest chain of CNAME records in one answer. */
 const ALIASES_MAX = 8;
-/** When others get a new copy of the zone, try again, and give up, s. Nobody has a copy. */
+/** The refresh, retry and expire times of the SOA record, s. No secondary server uses them. */
 const COPY_TIMES = [3600, 600, 86_400] as const;
 /** Some programs refuse an answer with other names. The domain needs some of the 253 characters. */
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
@@ -145,11 +145,11 @@ export class Responder {
       if (target?.ip && !this.#writeAddress('answer', name, target.ip, type)) return;
       if (target && !target.ip) elsewhere = target;
     }
-    // A name may have one alias, and then nothing beside it, of no type.
+    // A name may have only one CNAME record, and then no other record of any type.
     const isAlias = elsewhere && instances.every(({ host }) => !parseIp(host));
     if (!elsewhere || !isAlias) return;
     this.#writeName(name, TYPE.CNAME, elsewhere.name);
-    // Stub resolvers and dnsmasq do not ask again for the alias.
+    // Stub resolvers and dnsmasq do not send a second query for the target of a CNAME.
     const [next, chain] = [elsewhere.name.toLowerCase(), [...aliases, name]];
     const asked = readAsked(next, this.#options.domains);
     if (asked.kind !== 'foreign' && type !== TYPE.CNAME && !chain.includes(next) && chain.length < ALIASES_MAX)
@@ -176,7 +176,7 @@ export class Responder {
     return found.length > 0 ? RCODE.ok : RCODE.noName;
   }
 
-  /** The end of a name that an answer makes up. In Consul's domain it has the datacenter, as in Consul. */
+  /** The suffix of a name that an answer generates. In Consul's domain it includes the datacenter, as in Consul. */
   #placeOf(member: string, domain: string): string {
     const datacenter = domain === 'consul' ? this.#names.datacenterOf(member) : undefined;
     return datacenter !== undefined && /^[\w-]{1,63}$/.test(datacenter) ? `${datacenter}.${domain}` : domain;
@@ -189,7 +189,7 @@ export class Responder {
     this.#writeAddress('additional', `ns.${name}`, parseIp(this.#options.server), TYPE.ANY);
   }
 
-  /** The record SOA. Beside an answer without records it says for how long there is none. */
+  /** Writes the SOA record. In an answer without records, it gives the TTL for negative caching. */
   #writeStart(domain: string, section: Section): void {
     const writer = this.#writer;
     const { ttl } = this.#options;
@@ -206,7 +206,7 @@ export class Responder {
     this.#writer.record('answer', name, type, this.#options.ttl, () => this.#writer.name(value));
   }
 
-  /** Writes nothing when somebody asks for addresses of the other kind. Returns false when it has no space. */
+  /** Writes nothing when the query is for the other address family. Returns false when the record does not fit. */
   #writeAddress(section: Section, name: string, ip: Uint8Array | undefined, asked: number): boolean {
     const type = ip?.length === 4 ? TYPE.A : TYPE.AAAA;
     if (!ip || (asked !== type && asked !== TYPE.ANY)) return true;
@@ -214,8 +214,8 @@ export class Responder {
   }
 
   /**
-   * An instance at the address of its member is called after the member, any other one after its address.
-   * undefined: it is at a host whose name is none.
+   * An instance at the address of its member is named after the member, and any other after its address. undefined when
+   * its host is not a valid DNS name.
    */
   #targetOf(instance: Instance, domain: string): Target | undefined {
     const known = this.#targets.get(domain)?.get(instance);

@@ -18,7 +18,7 @@ export interface DnsServerOptions {
   /** 0: any that is free. */
   readonly port: number;
   readonly answer: Answer;
-  /** Hears of faults in the code, and of those of the machine. */
+  /** Called for programming errors and system errors. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -86,7 +86,7 @@ export class DnsServer {
   }
 
   #answerPacket(packet: Buffer, { address, port }: RemoteInfo, udp: UdpSocket): void {
-    // Nobody can be reached there.
+    // An answer cannot be sent to port 0.
     if (port === 0) return;
     const answer = this.#answer(packet, false, this.#budget.bytesAllowed(address, performance.now()));
     if (!answer) return;
@@ -122,7 +122,7 @@ export class DnsServer {
         }
         const length = Buffer.alloc(LENGTH_BYTES);
         length.writeUInt16BE(answer.length);
-        // A client that takes no answers gets no more of them.
+        // Backpressure: stop reading from a client that does not read its answers.
         if (!connection.write(Buffer.concat([length, answer]))) {
           connection.pause();
           return;

@@ -13,8 +13,8 @@ export interface UdpHandlers {
 }
 
 /**
- * The UDP side of a DNS server. A client drops an answer from another address than it has asked, and a socket on all
- * addresses cannot choose its source. So each address of the machine gets a socket of its own.
+ * The UDP side of a DNS server. A client drops an answer that comes from an address other than the one it queried, and
+ * a socket on all addresses cannot choose its source. So each address of the machine gets a socket of its own.
  */
 export class UdpSockets {
   readonly #host: string;

@@ -16,7 +16,7 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
   env['SERF_SELF_ROLE'] = text(self.tags['role'] ?? '');
   if (trigger.event === 'user') {
     env['SERF_USER_EVENT'] = trigger.user.name;
-    // Serf's logical time. hearsay has none, but the clock also grows from event to event.
+    // Serf's Lamport time. hearsay has none, but the wall clock also grows from event to event.
     env['SERF_USER_LTIME'] = String(Date.now());
   }
   return env;
@@ -29,7 +29,7 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
 export function input(trigger: Trigger): string | Uint8Array {
   if (trigger.event !== 'user') return trigger.members.map(line).join('');
   const { payload } = trigger.user;
-  // read of a shell wants a whole line.
+  // The shell's `read` needs a terminating newline.
   return payload.length === 0 || payload.at(-1) === 10 ? payload : Buffer.concat([payload, Buffer.from('\n')]);
 }
 
@@ -38,7 +38,7 @@ function line({ name, host, tags }: Member): string {
   return `${[name, host, tags['role'] ?? '', pairs.join(',')].map(field).join('\t')}\n`;
 }
 
-/** Members choose their names and tags: none may look like two fields, or like two members. */
+/** Names and tags are untrusted, so escape the separators of fields and of members. */
 function field(value: string): string {
   return value.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }

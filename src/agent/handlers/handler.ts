@@ -4,7 +4,7 @@ export type MemberEvent = (typeof MEMBER_EVENTS)[number];
 
 /** A script, and when it runs. */
 export interface Handler {
-  /** As it was written, for logs and to know it again. */
+  /** The handler as it was configured, for logs and to recognize it after a reload. */
   readonly text: string;
   readonly script: string;
   /** Whether the script runs for this event. `name`: of a user event. */

@@ -18,9 +18,9 @@ interface HandlersLog {
 }
 
 /**
- * Runs the operator's scripts when something happens to members, with what Serf gives them. Each handler has
- * one process at a time; what happens meanwhile waits for its next run. Handlers come from the agent's
- * settings alone: whoever could set one over HTTP could run anything.
+ * Runs the operator's scripts when something happens to members, with what Serf gives them. Each handler runs one
+ * process at a time, and events that occur meanwhile wait for its next run. Handlers come from the agent's settings
+ * alone: whoever could set one over HTTP could run anything.
  */
 export class Handlers {
   readonly #cluster: Cluster;
@@ -50,10 +50,7 @@ export class Handlers {
     });
   }
 
-  /**
-   * Takes other handlers from now on. Those that stay keep what waits for them; running scripts end by
-   * themselves.
-   */
+  /** Replaces the handlers. Unchanged handlers keep their queued events, and running scripts are left to finish. */
   replace(handlers: readonly Handler[]): void {
     const known = new Map(this.#lanes.map((lane) => [lane.handler.text, lane]));
     const wanted = new Map(handlers.map((handler) => [handler.text, handler]));
@@ -121,7 +118,7 @@ export class Handlers {
   }
 
   async #work(lane: Lane): Promise<void> {
-    // Members that join together are one event: the first run begins when all that has come by now is there.
+    // Wait one turn, so that members which join together are passed to a single run.
     await new Promise((resolve) => setImmediate(resolve));
     for (let next = lane.take(); next.length > 0; next = lane.take()) {
       for (const trigger of next) {

@@ -13,9 +13,8 @@ export type Trigger =
 type MemberChanges = Map<string, { readonly event: MemberEvent; readonly member: Member }>;
 
 /**
- * What waits for one handler while its script runs. Of each member only the latest event waits, so there are
- * never more than members, and all members with the same event are handed over in one run. User events wait
- * in their order.
+ * The events that wait for one handler while its script runs. Only the latest event of each member is kept, which
+ * bounds the queue, and all members with the same event are passed to one run. User events stay in order.
  */
 export class Lane {
   readonly handler: Handler;
@@ -49,7 +48,7 @@ export class Lane {
     return true;
   }
 
-  /** Takes out what is next: one run for each kind of event. Empty when nothing waits. */
+  /** Removes and returns the next triggers, one for each kind of event. Empty when nothing waits. */
   take(): Trigger[] {
     const next = this.#waiting.shift();
     if (next === undefined) return [];

@@ -21,7 +21,7 @@ export function text(body: string, status = 200, headers: Readonly<Record<string
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8', ...headers }, body: `${body}\n` };
 }
 
-/** One JSON a line, each sent when it is there. */
+/** Streams one JSON value per line, each as soon as it is available. */
 export function jsonLines(items: AsyncIterable<unknown>): HttpResponse {
   return { status: 200, headers: { 'content-type': 'application/x-ndjson' }, body: lines(items) };
 }

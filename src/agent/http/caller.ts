@@ -1,8 +1,8 @@
 const nothing = (): void => undefined;
 
 /**
- * The client of one request. Thousands may wait for an answer, and an AbortSignal takes a kilobyte for each:
- * so only those have one who ask for it.
+ * The client of one request. Thousands may wait for an answer, and an AbortSignal takes a kilobyte, so the signal is
+ * created only on demand.
  */
 export class Caller {
   /** Called when the client disconnects before it has its answer. Only one listener is supported. */
@@ -31,7 +31,7 @@ export class Caller {
     this.onGone();
   }
 
-  /** With a reason of ours: making the usual error takes longer than answering a small request. */
+  /** Passes its own reason, because creating the default error takes longer than answering a small request. */
   #abort(): void {
     this.#gone?.abort('the client has gone');
   }

@@ -13,7 +13,7 @@ export class CertificateRenewal {
   readonly #server: ServerFace;
   #used: string;
 
-  /** Throws ERR_CONFIG_INVALID when the files cannot be used. `onFault` hears when later ones cannot. */
+  /** Throws ERR_CONFIG_INVALID when the files cannot be used. `onFault` is called when renewed files cannot be used. */
   constructor(certificate: Certificate, server: ServerFace, onFault: (error: unknown, what: string) => void) {
     this.#certificate = certificate;
     this.#server = server;
@@ -29,7 +29,9 @@ export class CertificateRenewal {
       watchFile(file, { interval: LOOK_MS, persistent: false }, look);
   }
 
-  /** True when there is another one. Throws when it cannot be used, as when only one file was written yet. */
+  /**
+   * Returns true when the certificate has changed. Throws when it is unusable, as when only one file is written so far.
+   */
   renew(): boolean {
     const next = readCertificate(this.#certificate);
     if (next === this.#used) return false;

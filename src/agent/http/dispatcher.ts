@@ -28,13 +28,11 @@ export interface DispatcherSetup {
   readonly channels: readonly Channel[];
   readonly gate: Gate;
   readonly limits: HttpLimits;
-  /** Hears of faults in routes. */
+  /** Called for unexpected errors in routes. */
   readonly onFault: (error: unknown, request: string) => void;
 }
 
-/**
- * What both servers do with a request, once they have read it: who may, which route, and what the answer is.
- */
+/** The request handling that both servers share: authorization, routing and the response. */
 export class Dispatcher {
   readonly limits: HttpLimits;
   readonly channels: ReadonlyMap<string, Channel>;
@@ -52,7 +50,7 @@ export class Dispatcher {
     this.#onFault = onFault;
   }
 
-  /** Throws an HttpError when the request gets no further than its head. */
+  /** Throws an HttpError when the request is refused on its head alone. */
   begin(head: RequestHead): Exchange {
     const { path, query } = split(head);
     if (this.channels.has(path)) {
@@ -92,12 +90,12 @@ export class Dispatcher {
     };
   }
 
-  /** Without `await`, because thousands may wait here, and it would keep the whole request for each. */
+  /** No `await`, because thousands of requests may wait here, and each suspended function would retain its request. */
   #run(route: Route, request: HttpRequest): Promise<HttpResponse> {
     const { method, path } = request;
     return answerOf(route, request).then(
       (answer) => {
-        // The headers of a stream are all that HEAD can have of it.
+        // For a streaming answer, HEAD gets only the headers.
         const isStream = typeof answer.body === 'object' && !(answer.body instanceof Uint8Array);
         return method === 'HEAD' && isStream ? { ...answer, body: '' } : answer;
       },

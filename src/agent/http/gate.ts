@@ -3,13 +3,13 @@ import { isLoopback, parseIp } from '../../util/address.ts';
 import { HttpError } from './answers.ts';
 import type { HttpRequest, Route } from './port.ts';
 
-/** Who may do what. The whole answer is in this file. */
+/** The access rules. All authorization logic is in this file. */
 export interface Access {
   /** Two at a time, so that clients can change from the old one to the new one. */
   readonly tokens?: readonly string[] | undefined;
   /** Names of this machine that a browser may use beside `localhost` and IP addresses. */
   readonly hostNames?: readonly string[] | undefined;
-  /** A proxy on this machine passes requests on: none over TCP counts as one of this machine. */
+  /** A proxy on this machine forwards requests, so no TCP request counts as local. */
   readonly isBehindProxy?: boolean | undefined;
   /** Others with a token may also change things. */
   readonly allowsRemoteWrite?: boolean | undefined;
@@ -41,10 +41,10 @@ const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as co
 const SEND_TOKEN = 'Send one in the header "Authorization: Bearer TOKEN".';
 
 /**
- * Decides who may ask what. A request proves its right by the unix socket (the file's mode says who may open
- * it), by a token, or by coming from this machine. The last is the weak one: a page in a browser on this
- * machine comes from there too, whoever made the page. So such a request must name a host that only this
- * machine can be, which defeats DNS rebinding, and no other page's WebSocket is accepted.
+ * Authorizes requests. A request is authorized by the unix socket (the file's mode says who may open it), by a token,
+ * or by coming from this machine. The last is the weakest, because any web page in a local browser also sends from this
+ * machine. So such a request must have a Host header that can only mean this machine, which defeats DNS rebinding, and
+ * cross-origin WebSockets are refused.
  */
 export class Gate {
   readonly #access: Access;
@@ -73,7 +73,7 @@ export class Gate {
     return headers['x-forwarded-for']?.split(',').at(-1)?.trim() || remote;
   }
 
-  /** Throws an HttpError when the request has no right to it. */
+  /** Throws an HttpError when the request is not authorized. */
   check(head: RequestHead, from: HttpRequest['from'], access: Route['access']): void {
     if (access === 'open' || from === 'socket') return;
     // As in Consul without ACLs, a token that is left in a client's settings does no harm, and gives no
@@ -120,7 +120,7 @@ export class Gate {
       : 'This agent has none: write one into a file, and start the agent with --http-tokens FILE.';
   }
 
-  /** Takes equally long whether a token is nearly right or not at all. */
+  /** Compares in constant time. */
   #isValid(token: string): boolean {
     const given = digest(token);
     let isValid = false;
@@ -131,7 +131,7 @@ export class Gate {
   #isOwnHost(host: string): boolean {
     const name = hostName(host);
     if (name === 'localhost' || name.endsWith('.localhost')) return true;
-    // Nobody can rebind an address: only names are looked up.
+    // DNS rebinding needs a host name, so an IP address is safe.
     if (parseIp(name)) return true;
     return this.#access.hostNames?.some((known) => known.toLowerCase() === name) ?? false;
   }
@@ -141,7 +141,7 @@ function digest(token: string): Uint8Array {
   return createHash('sha256').update(token).digest();
 }
 
-/** As Consul's clients send it, too. */
+/** Also accepts the token in the form that Consul's clients send. */
 function tokenOf(headers: RequestHead['headers']): string | undefined {
   const bearer = /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1];
   if (bearer !== undefined) return bearer;

@@ -12,7 +12,7 @@ export interface HttpLimits {
   readonly requestMs: number;
   /** A client that takes nothing of its answer for this long is disconnected, ms. */
   readonly stallMs: number;
-  /** Bytes that wait for a slow viewer. It misses what comes beyond them. */
+  /** Maximum number of bytes that are buffered for a slow viewer. Further messages are dropped. */
   readonly viewerBytes: number;
 }
 

@@ -26,7 +26,7 @@ export interface ListenOptions {
   readonly access?: Access;
   readonly certificate?: Certificate;
   readonly limits?: Partial<HttpLimits>;
-  /** Hears of faults in routes. */
+  /** Called for unexpected errors in routes. */
   readonly onFault?: (error: unknown, request: string) => void;
   /** For tests: a file in whose folder uWebSockets.js is installed. */
   readonly uwsFrom?: string;

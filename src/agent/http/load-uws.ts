@@ -12,7 +12,7 @@ export interface Uws {
 export interface UwsApp {
   any(pattern: string, handler: (response: UwsResponse, request: UwsRequest) => void): UwsApp;
   ws(pattern: string, behavior: UwsBehavior): UwsApp;
-  /** Hears of each connection: 1 when it comes, -1 when it goes or becomes a WebSocket. */
+  /** Called for each connection: with 1 when it opens, and with -1 when it closes or becomes a WebSocket. */
   filter(callback: (response: UwsResponse, change: number) => void): UwsApp;
   listen(host: string, port: number, options: number, callback: (socket: object | false) => void): UwsApp;
   listen_unix(callback: (socket: object | false) => void, path: string): UwsApp;
@@ -65,8 +65,8 @@ export interface UwsBehavior {
 }
 
 /**
- * Loads uWebSockets.js, an optional peer dependency: 90 MB of binaries, and not on npm under its own name.
- * Answers why when it is not there. `from`: the file that looks for it.
+ * Loads uWebSockets.js, an optional peer dependency: 90 MB of binaries, and not on npm under its own name. Returns the
+ * reason when it cannot be loaded. `from` is the file from which it is resolved.
  */
 export function loadUws(from: string = import.meta.url): Uws | string {
   try {

@@ -31,7 +31,7 @@ export class NodeServer implements ServerFace {
   readonly kind = 'node';
   readonly #dispatcher: Dispatcher;
   readonly #servers: Server[] = [];
-  /** What gives each server with TLS the certificate that is in the files now. */
+  /** For each TLS server, a function that reloads its certificate from the files. */
   readonly #renewals: (() => void)[] = [];
   /** Viewers by path, each with the connection beneath it. */
   readonly #viewers = new Map<string, Map<WebSocket, Duplex>>();
@@ -44,8 +44,8 @@ export class NodeServer implements ServerFace {
   });
   readonly #heartbeat = setInterval(() => this.#dropSilent(), (VIEWER_IDLE_S * 1000) / 2).unref();
   /**
-   * What waits behind the request that is answered now, by connection. A client may send thousands at once:
-   * none is begun before the answer to the one before has been read.
+   * Pipelined requests, by connection. A client may send thousands at once, so each starts only after the client has
+   * read the previous answer.
    */
   readonly #queues = new WeakMap<object, (() => void)[]>();
   /** Viewers that have not answered the last ping. */
@@ -139,13 +139,13 @@ export class NodeServer implements ServerFace {
       const exchange = this.#dispatcher.begin(head);
       end = exchange.end;
       const body = hasBody(head) ? await this.#bodyOf(request) : EMPTY;
-      // Not awaited: thousands may wait for an answer, and this function would keep all that it knows.
+      // Not awaited: thousands of requests may wait for an answer, and each suspended call would retain its variables.
       void exchange.run(body, caller).then((answer) => this.#write(response, answer, caller));
     } catch (error) {
       // The client has disconnected, so there is nobody to notify.
       if (!(error instanceof HttpError)) return void response.destroy();
       await this.#write(response, refusal(error), caller);
-      // The rest of the body has to pass before the next request. It has as long as any request.
+      // The rest of the body must be drained before the next request. The usual request timeout applies.
       request.resume();
     }
   }

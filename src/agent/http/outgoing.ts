@@ -1,6 +1,6 @@
 import type { HttpResponse } from './port.ts';
 
-/** For all answers. What the dashboard's pages need more, their routes add. */
+/** Headers of all answers. The routes of the dashboard's pages add their own. */
 const COMMON_HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',

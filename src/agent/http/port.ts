@@ -1,5 +1,5 @@
 /**
- * What stands between the agent and its HTTP server. Routes know only this file, so the same routes run on
+ * The interface between the agent and its HTTP server. Routes depend only on this file, so the same routes run on
  * uWebSockets.js and on `node:http`.
  */
 
@@ -31,7 +31,7 @@ export interface HttpResponse {
 
 export type HttpMethod = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-/** One thing that the agent can be asked. The OpenAPI document is written from these. */
+/** One HTTP endpoint of the agent. The OpenAPI document is generated from the routes. */
 export interface Route {
   readonly method: HttpMethod;
   /**
@@ -52,7 +52,7 @@ export interface Route {
   readonly query?: Readonly<Record<string, string>>;
   /** A file for browsers, which the OpenAPI document leaves out. */
   readonly isPage?: boolean;
-  /** An answer that is thrown is an HttpError, or a fault of ours: 500. */
+  /** A thrown HttpError becomes the answer. Any other exception is a bug, and gives 500. */
   handle(request: HttpRequest): HttpResponse | Promise<HttpResponse>;
 }
 

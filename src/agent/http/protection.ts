@@ -3,7 +3,7 @@ import { HearsayError } from '../../util/errors.ts';
 import type { Access } from './gate.ts';
 import type { Certificate } from './server-face.ts';
 
-/** What others can reach needs a token, and nobody may read that token on its way. */
+/** An address that other machines can reach needs a token, and the token must be protected in transit. */
 export function checkProtection(host: string, { tokens = [], isBehindProxy }: Access, certificate?: Certificate): void {
   const ip = parseIp(host);
   if (host === 'localhost' || (ip && isLoopback(ip)) || isBehindProxy) return;

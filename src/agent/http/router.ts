@@ -54,7 +54,7 @@ export class Router {
     return { route: found.route, params: paramsOf(found.parts, given) };
   }
 
-  /** Names the path that begins like this one for the longest time. */
+  /** Suggests the known path with the longest common prefix. */
   #advice(path: string): string {
     let [best, length] = ['', '/v1/'.length];
     for (const candidate of this.#paths) {

@@ -6,7 +6,7 @@ export type Endpoint =
   | { readonly host: string; readonly port: number; readonly tls?: Certificate | undefined };
 
 export interface Certificate {
-  /** Files in the form PEM. */
+  /** PEM files. */
   readonly certFile: string;
   readonly keyFile: string;
 }

@@ -15,16 +15,16 @@ import type { Endpoint, ServerFace } from './server-face.ts';
 const COPY_BYTES = 64 << 10;
 
 /**
- * What belongs to one viewer. uWebSockets.js copies its properties to the socket, where they would hide
- * methods of the same name: so there is only this one.
+ * What belongs to one viewer. uWebSockets.js copies its properties to the socket, where they would hide methods of the
+ * same name: so it has only one property.
  */
 interface ViewerData {
   readonly seat: { readonly admission: Admission; viewer?: Viewer };
 }
 
 /**
- * uWebSockets.js. It ends the process when an answer is given later and nobody listens for the client's end,
- * or when something is written after that end; each request's Client takes care of both.
+ * uWebSockets.js. It aborts the process when a response is deferred without an abort handler, or is written after the
+ * client has disconnected. Each request's Client guards against both.
  */
 export class UwsServer implements ServerFace {
   readonly kind = 'uws';
@@ -49,17 +49,14 @@ export class UwsServer implements ServerFace {
       this.#listening.push(socket);
       return 'path' in endpoint ? 0 : this.#uws.us_socket_local_port(socket);
     }
-    // It lets nobody take over a port that the system has chosen, not even renewCertificate().
+    // uWebSockets.js does not share a port that the system has chosen, which renewCertificate() needs.
     const port = endpoint.port || (await freePort(endpoint.host));
     const fixed = { ...endpoint, port };
     this.#secure.set(fixed, this.#open(fixed));
     return port;
   }
 
-  /**
-   * An app keeps its certificate, so another one takes its port. Connections stay with the one that they
-   * have.
-   */
+  /** An app cannot change its certificate, so a new app takes over its port. Open connections stay with the old app. */
   renewCertificate(): void {
     for (const [endpoint, socket] of this.#secure) {
       this.#uws.us_listen_socket_close(socket);
@@ -81,7 +78,7 @@ export class UwsServer implements ServerFace {
     else app.listen(endpoint.host, endpoint.port, this.#uws.LIBUS_LISTEN_EXCLUSIVE_PORT, onListen);
     if (!socket) {
       app.close();
-      // It does not say why. Nearly always the port is taken.
+      // uWebSockets.js gives no reason. Nearly always the port is taken.
       throw Object.assign(new Error('the address is taken'), { code: 'EADDRINUSE' });
     }
     this.#apps.push(app);
@@ -99,7 +96,7 @@ export class UwsServer implements ServerFace {
   }
 
   async close(deadlineMs: number): Promise<void> {
-    // It would close a socket twice, and the process would crash.
+    // uWebSockets.js would close a socket twice, and the process would crash.
     for (const socket of [...this.#listening.splice(0), ...this.#secure.values()])
       this.#uws.us_listen_socket_close(socket);
     this.#secure.clear();
@@ -235,7 +232,7 @@ class Client {
       if (isTaken) return;
       length += piece.byteLength;
       if (length > maxBytes) return finish(tooLarge(maxBytes));
-      // The memory of a piece is taken away after this call.
+      // The chunk's buffer is detached after this callback, so copy it.
       if (piece.byteLength > 0) pieces.push(new Uint8Array(piece.slice(0)));
       if (isLast) finish(pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces, length));
     });
@@ -354,7 +351,7 @@ function headOf(response: UwsResponse, request: UwsRequest, isLocalSocket: boole
   const query = request.getQuery();
   const headers: Record<string, string> = {};
   request.forEach((name, value) => {
-    // As in Node: of headers that may be there once the first one counts.
+    // As in Node, the first value wins for headers that may occur only once.
     if (!(name in headers)) headers[name] = value;
     else if (!ONCE.has(name)) headers[name] += `, ${value}`;
   });

@@ -8,7 +8,7 @@ const WORD = /[\p{L}_][\p{L}\p{N}_.-]*/uy;
 const NUMBER = /-?(?:0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?)(?![\w.])/iy;
 const HEREDOC = /<<(-?)([\p{L}\p{N}_]+)[ \t]*\n/uy;
 const ESCAPE = /\\(?:([abfnrtv\\"])|u([\da-fA-F]{4})|U(00(?:0[\da-fA-F]|10)[\da-fA-F]{4}))/y;
-/** Go writes a character that is no ASCII as several of these, one for each byte of its UTF-8. */
+/** Go escapes a non-ASCII character as several of these, one for each byte of its UTF-8. */
 const BYTE_ESCAPES = /(?:\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2}))+/y;
 const ESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 

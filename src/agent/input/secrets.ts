@@ -3,7 +3,7 @@ import { parseList } from '../../util/parse.ts';
 import { firstStatement, readDocument } from './document.ts';
 import { InputError, mistake, NOT_UTF8, type Text, type Warn } from './text.ts';
 
-/** Of several words on a line, a shorter one is prose, and must not become a token that anybody can guess. */
+/** When a line has several words, a word shorter than this is prose, and must not become a guessable token. */
 const TOKEN_CHARACTERS_MIN = 16;
 
 /** The lines without their comments, which begin with `#` at the start of a line or after a space. */

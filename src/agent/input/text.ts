@@ -11,12 +11,12 @@ export interface Text {
   readonly isDamaged: boolean;
 }
 
-/** Hears of input that is accepted, but probably not what its author meant. */
+/** Called for input that is accepted, but is probably not what its author meant. */
 export type Warn = (message: string) => void;
 
 /** Input that cannot be used. The message repeats none of it, because it may hold secrets. */
 export class InputError extends Error {
-  /** Of the command that got it. */
+  /** The exit code of the command that got the input. */
   readonly exitCode = 2;
 }
 

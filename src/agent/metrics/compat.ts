@@ -7,9 +7,8 @@ export const COMPAT_NAMES = ['consul', 'nomad', 'mimir', 'loki', 'alertmanager']
 export type CompatName = (typeof COMPAT_NAMES)[number];
 
 /**
- * The metrics of a node under the names that another program gives them, as far as hearsay has the same
- * values. The names do not follow Prometheus' rules (`promtool check metrics` complains), so nobody gets them
- * who did not ask.
+ * The metrics of a node under the names that another program gives them, as far as hearsay has the same values. The
+ * names do not follow Prometheus' rules (`promtool check metrics` complains), so they are opt-in.
  */
 export function compatMetrics(like: CompatName, stats: ClusterStats): Metric[] {
   if (like === 'consul' || like === 'nomad') return hashicorpMetrics(like, stats);

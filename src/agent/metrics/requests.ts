@@ -3,7 +3,7 @@ import type { AgentContext } from '../context.ts';
 import { answerOf, HttpError } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 
-/** The same routes. What they answer is counted, by the pattern of the path and the status. */
+/** Wraps the routes so that their answers are counted, by path pattern and status. */
 export function countRequests(agent: AgentContext, routes: readonly Route[]): readonly Route[] {
   const counts = new Map<string, { readonly labels: Sample['labels']; value: number }>();
   const count = (route: string, status: number): void => {

@@ -5,7 +5,7 @@ import type { Cluster, Member } from '../../index.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 const MEMBERS_FORMAT = 1;
-/** One that answers is enough. */
+/** Few are needed, because one member that answers is enough. */
 export const REMEMBERED_MAX = 8;
 
 type Entry = readonly [name: string, address: string];
@@ -21,7 +21,7 @@ export class FormerMembers implements Source {
   readonly #seeds: string;
   /** Addresses by name. */
   #remembered = new Map<string, string>();
-  /** Those of the last run, until the agent is in a cluster again. */
+  /** The members of the last run, until the agent is in a cluster again. */
   #sought: readonly Entry[] = [];
   #hasAsked = false;
   #file: SavedFile | undefined;
@@ -49,7 +49,10 @@ export class FormerMembers implements Source {
     if (this.#cluster.members().length > 1) this.#choose();
   }
 
-  /** The addresses at which former members answer to their names. Another cluster may have the others by now. */
+  /**
+   * The addresses at which former members still answer to their names. The other addresses may belong to another
+   * cluster by now.
+   */
   async find(): Promise<string[]> {
     // The first attempt asks in any case: a seed may have restarted too, and know nobody either.
     if (this.#hasAsked && this.#cluster.members().length > 1) this.#sought = [];

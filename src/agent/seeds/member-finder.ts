@@ -72,7 +72,7 @@ export class MemberFinder {
     const isAlone = this.#cluster.members().length === 1;
     const pauseMs = isAlone ? this.#pauseMs : PAUSE_MS;
     this.#pauseMs = isAlone ? Math.min(2 * pauseMs, PAUSE_MS) : FIRST_PAUSE_MS;
-    // Agents that started together do not ask together for ever.
+    // Jitter, so that agents which started together do not stay synchronized.
     this.#timer = setTimeout(() => void this.#attempt(), pauseMs * (0.75 + Math.random() / 2)).unref();
   }
 
@@ -83,7 +83,7 @@ export class MemberFinder {
       return addresses;
     } catch (error) {
       const { message } = error as Error;
-      // It is said once, not at each attempt.
+      // Log each problem once, not at every attempt.
       if (this.#problems.get(source.text) !== message && !this.#isStopped)
         this.#log.warn({ source: source.text, problem: message }, 'members could not be looked up');
       this.#problems.set(source.text, message);
@@ -97,7 +97,7 @@ export class MemberFinder {
       const joined = await this.#cluster.join(addresses);
       this.#log.info({ joined, addresses }, 'joined through members that were looked up');
     } catch (error) {
-      // They may have just ended, or not have begun.
+      // The members there may have just stopped, or not have started yet.
       if (!this.#isStopped) this.#log.info({ addresses, problem: (error as Error).message }, 'nobody answered there');
     }
   }

@@ -12,7 +12,7 @@ const MAP = 'hearsay.services';
  * Nodes and services of the whole cluster with their health. HTTP and DNS answer from it.
  */
 export class Catalog {
-  /** Resolves when somebody has opened it. */
+  /** Resolves when the registry has been opened. */
   readonly whenOpened: Promise<Registry>;
   /** Resolves when the agent has joined its cluster, or has reason to think that it is alone. */
   readonly joined: Promise<void>;

@@ -2,10 +2,10 @@ import type { ClusterMap } from '../../index.ts';
 
 /** How long all compared members are waited for, before one of them is enough, ms. */
 const ALL_MS = 2000;
-/** Members that are asked at a time then. */
+/** Number of members that are asked concurrently after that time. */
 const ASKED_MAX = 3;
 
-/** Resolves when the map has the records of another member, or there is none. One that is blocked only delays that. */
+/** Resolves when the map has the records of another member, or there is none. A blocked member only causes a delay. */
 export async function caughtUp(map: ClusterMap): Promise<void> {
   const compare = async (peer: string): Promise<void> => {
     const { isComplete, needsFull } = await map.exchange(peer);

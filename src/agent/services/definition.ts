@@ -27,7 +27,7 @@ export type CheckWay =
     }
   | ({ readonly type: 'tcp' } & Connection)
   | ({ readonly type: 'grpc' } & Connection)
-  /** Somebody has to say within this time that it works. */
+  /** Its status must be reported within this time. */
   | { readonly type: 'ttl'; readonly ttlMs: number }
   /** It stays as it is until it is removed. */
   | { readonly type: 'fixed' }
@@ -48,7 +48,7 @@ export interface CheckDefinition {
   readonly timeoutMs: number;
   /** Until there is a first result. */
   readonly status: CheckStatus;
-  /** So many results in a row change the status. 0 and 1 mean the first one. */
+  /** This many consecutive results change the status. With 0 or 1, the first result does. */
   readonly successBeforePassing: number;
   readonly failuresBeforeWarning: number;
   readonly failuresBeforeCritical: number;
@@ -130,7 +130,7 @@ function taggedAddressesOf(service: Fields, author: Author): Pick<ServiceDefinit
   return pairs.length === 0 ? {} : { taggedAddresses: Object.fromEntries(pairs) };
 }
 
-/** Reads one check. `of`: its service, whose name and id it has when it says nothing. */
+/** Reads one check. `of` is its service, which provides the default name and id. */
 export function readCheck(
   value: unknown,
   author: Author,

@@ -74,17 +74,17 @@ export class Fields {
     );
   }
 
-  /** Names with a text each. */
+  /** An object whose values are strings. */
   pairs(name: string): Readonly<Record<string, string>> {
     return this.#take(name, {}, 'an object of strings', (value) => recordOf(value, parseText));
   }
 
-  /** Names with one or several texts each. */
+  /** An object whose values are strings or lists of strings. */
   lists(name: string): Readonly<Record<string, readonly string[]>> {
     return this.#take(name, {}, 'an object of string lists', (value) => recordOf(value, textsOf));
   }
 
-  /** Names with a value of any kind each. */
+  /** An object with values of any type. */
   object(name: string): Readonly<Record<string, unknown>> {
     return this.#take(name, {}, 'an object', (value) => recordOf(value, (one) => one));
   }
@@ -110,7 +110,7 @@ export class Fields {
     for (const name of names) this.value(name);
   }
 
-  /** These would change what the object means, so they are refused when they say something. */
+  /** These fields would change the meaning of the object, so they are refused unless they are empty. */
   refuse(names: readonly string[], why: string): void {
     for (const name of names) if (!isBlank(this.value(name))) this.#problems.push(`${name}: ${why}`);
   }

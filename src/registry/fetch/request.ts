@@ -8,7 +8,7 @@ export interface ServiceRequest {
   readonly body: Body;
   /** The call as the platform has read it. */
   readonly source: Request;
-  /** The first argument. A Request passes aborts on only until it is garbage-collected. */
+  /** The first argument of fetch(). It is kept because a Request forwards aborts only until it is garbage-collected. */
   readonly input: string | Request;
   /** Options beyond the Fetch standard, such as undici's `dispatcher`. */
   readonly extensions: object;
@@ -76,7 +76,7 @@ export function redirected(request: ServiceRequest, response: Response, origins:
   const { status } = response;
   if (source.redirect === 'error') throw fetchFailed('unexpected redirect');
   if (status !== 303 && hasStreamBody(request)) throw fetchFailed('a stream body cannot be redirected');
-  // Headers has one character for each byte.
+  // Headers decodes values as Latin-1, with one character per byte.
   const location = Buffer.from(response.headers.get('location') as string, 'latin1').toString();
   const url = urlOf(location, request.url);
   if (url === undefined) throw fetchFailed('the redirect has no HTTP URL, or one with credentials');

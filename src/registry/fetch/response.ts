@@ -13,7 +13,7 @@ export function afterBody({ body }: Response, listener: BodyListener): void {
     return;
   }
   unread.register(body, listener, listener);
-  // It takes web streams too, and does not lock them.
+  // finished() accepts web streams too, and does not lock them.
   finished(body as unknown as NodeJS.ReadableStream, () => {
     unread.unregister(listener);
     listener(body.locked);

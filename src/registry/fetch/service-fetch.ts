@@ -27,13 +27,16 @@ export const TRIES_MAX = 3;
 /** The limit of the Fetch standard. */
 export const REDIRECTS_MAX = 20;
 
-/** Host names with a latency histogram. Further ones share that of 'other', which bounds the series. */
+/**
+ * Maximum number of host names with their own latency histogram. Further names share the histogram 'other', which
+ * bounds the number of metric series.
+ */
 export const FETCH_LATENCIES_MAX = 256;
 
 /** The instance that has answered for a service. */
 interface Responder {
   readonly instance: Instance<unknown>;
-  /** Those of the service and of the instance. */
+  /** The origins of the service and of the instance. */
   readonly origins: readonly string[];
 }
 
@@ -68,8 +71,8 @@ export class ServiceFetch {
   }
 
   /**
-   * Follows redirects. If fetch() did, a refused connection to the second URL would look like one to the
-   * instance, and a POST would be sent twice.
+   * Follows redirects. If fetch() followed them, a refused connection to the second URL would look like a refused
+   * connection to the instance, and a POST would be sent twice.
    */
   async #follow(first: ServiceRequest): Promise<Response> {
     let request = first;
@@ -113,7 +116,7 @@ export class ServiceFetch {
         const isSafe =
           failure === 'unsent' || ((failure === 'closed' || failure === 'broken') && isIdempotent(request));
         if (!isSafe || hasStreamBody(request) || tries === TRIES_MAX) throw error;
-        // A healthy instance closes idle connections too, so it is worth a new connection.
+        // A healthy instance closes idle connections too, so the same instance is worth a retry on a new connection.
         const next =
           upstream.pickOther(tried.add(instance.id)) ?? (failure === 'closed' && upstream.pickOther(new Set()));
         if (!next) throw error;
