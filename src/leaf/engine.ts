@@ -31,16 +31,16 @@ const SEEN_MAX = 2 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
- * A leaf without a core member looks also at broadcasts that are so much older than the last answer, ms. They
- * may have been lost together with the core member. But what came before the leaf is none of its business.
+ * A leaf without a core member also asks for broadcasts up to this much older than the last answer, ms, because they
+ * may have been lost together with the core member. It never asks for broadcasts from before its own start.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */
 const ALONE_MS = 1000;
 const TOO_LARGE = `ERR_MESSAGE_TOO_LARGE broadcast: expected at most ${PAYLOAD_BYTES_MAX} bytes while no core member can be reached`;
 /**
- * When a timer is late by more than this, our process was busy, and answers may wait in the socket. They come
- * first, once, ms.
+ * When a timer is late by more than this, our process was busy and answers may be waiting in the socket, ms. Timeouts
+ * are then postponed once, so that those answers are read first.
  */
 const LATE_MS = 200;
 /** Maximum number of requests in flight. */
@@ -74,7 +74,7 @@ interface Request {
   readonly done: LeafAnswerer;
   /** The core member that has it. */
   link: CoreLink | undefined;
-  /** It is not repeated at another one. */
+  /** The request is not retried at another core member. */
   readonly isBound: boolean;
   /** A core member that was lost may have run it. */
   isRepeated?: true;
@@ -120,7 +120,7 @@ export class LeafEngine {
   #links: CoreLink[] = [];
   readonly #requests = new Map<number, Request>();
   #lastRequest = 0;
-  /** Of the ids of our broadcasts. */
+  /** The counter for the ids of our broadcasts. */
   #broadcasts = 0;
   /** Ids of broadcasts that we may lack, and when we ask for them. */
   #doubts: { readonly link: CoreLink; readonly ids: Uint8Array; readonly dueMs: number }[] = [];
@@ -178,7 +178,8 @@ export class LeafEngine {
   }
 
   /**
-   * The sessions with core members to which the leaf stays attached. A seed that only shows the way is none.
+   * The sessions with the core members to which the leaf stays attached. A seed that only serves to find core members
+   * is not included.
    */
   get homes(): readonly number[] {
     return this.#hasPlaces ? this.#links.flatMap(({ isGuide, session }) => (isGuide ? [] : [session])) : [];
@@ -244,8 +245,8 @@ export class LeafEngine {
   }
 
   /**
-   * Sends a request to a core member; if that one is lost, to another one. With `home`, only this one is asked. `done`
-   * is called once. Returns false when too many are under way, or that one is gone.
+   * Sends a request to a core member, and to another if that member is lost. With `home`, only that core member is
+   * asked. `done` is called once. Returns false when too many requests are in flight, or `home` is gone.
    */
   request(
     nowMs: number,
@@ -287,7 +288,7 @@ export class LeafEngine {
     this.#seen.add(id);
     if (this.neighbours.length > 0) {
       const isSent = this.#neighbours.broadcast(nowMs, id, data);
-      // Nobody counts leaves.
+      // Deliveries to leaves are not counted.
       done(isSent, isSent ? words(0, 0, 0) : bytesOf(TOO_LARGE));
       return true;
     }
@@ -329,7 +330,7 @@ export class LeafEngine {
 
   #handle(nowMs: number, from: Address, message: LeafMessage): boolean {
     const { kind, number } = message;
-    // Another leaf takes us for a core member.
+    // Another leaf mistakes us for a core member.
     if (kind === LEAF_MESSAGE.hello) return this.#neighbours.notify(nowMs, from, this.cores);
     if (kind === LEAF_MESSAGE.proof) return this.#onProof(nowMs, from, message);
     if (kind === LEAF_MESSAGE.welcome) return this.#attach(nowMs, from, message);
@@ -351,7 +352,7 @@ export class LeafEngine {
   }
 
   #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {
-    // Our guide may be one of the preferred ones, at another address.
+    // The seed that we are attached to may be one of the preferred core members, under another address.
     const guide = this.#links.find(({ core, isGuide }) => isGuide && core === message.word(0));
     if (guide && this.#search.prefers(from, LINKS)) guide.isGuide = false;
     const attached = this.#links.map(({ core }) => core);
@@ -450,7 +451,7 @@ export class LeafEngine {
     } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }
 
-  /** Without core members, leaves keep together. */
+  /** Without core members, leaves connect to each other. */
   #tickAlone(nowMs: number): void {
     if (this.#links.length === 0 && !this.#neighbours.isActive) {
       this.#aloneMs ??= nowMs + ALONE_MS;

@@ -13,8 +13,8 @@ import type { Address } from '../util/address.ts';
 /** Interval of a leaf's heartbeats to its core members, ms. */
 export const HEARTBEAT_MS = 2000;
 /**
- * A heartbeat without an answer is repeated after this time, or later, ms. After so many heartbeats the core
- * member is lost.
+ * An unanswered heartbeat is repeated after at least REPEAT_MS. After HEARTBEATS_MAX of them the core member counts as
+ * lost.
  */
 const REPEAT_MS = 500;
 const HEARTBEATS_MAX = 5;
@@ -47,7 +47,7 @@ export class CoreLink {
   #position: number;
   #heartbeats = 0;
   #unanswered = 0;
-  /** So many heartbeats without an answer did not ask for broadcasts. */
+  /** Number of unanswered heartbeats that were sent without asking for broadcasts. */
   #outdated = 0;
   #heartbeatMs: number;
   /** When the first heartbeat was sent that has no answer yet. */

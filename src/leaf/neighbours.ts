@@ -75,7 +75,7 @@ export class Neighbours {
     );
   }
 
-  /** Core members do their work from now on. */
+  /** Leaves the overlay of leaves, because core members are available again. */
   leave(nowMs: number, cores: readonly Address[]): void {
     for (const { address } of this.#member?.view.neighbours ?? []) this.notify(nowMs, address, cores);
     this.#member?.leave(nowMs);
@@ -94,7 +94,7 @@ export class Neighbours {
   }
 
   /**
-   * Receives a message of another leaf. While we have core members, these are the answer. Returns false when
+   * Receives a message of another leaf. While we have core members, we answer with their addresses. Returns false when
    * the message is dropped.
    */
   receive(nowMs: number, address: Address, bytes: Uint8Array, cores: readonly Address[]): boolean {

@@ -23,7 +23,7 @@ interface Trial {
   readonly attempt: number;
   readonly startMs: number;
   attempts: number;
-  /** It is there, and takes those who repeat this cookie. */
+  /** Set once the core member has responded. It accepts a leaf that echoes this cookie. */
   cookie: number | undefined;
   /** Its boot id. */
   core: number;
@@ -143,7 +143,7 @@ export class Search {
     return count;
   }
 
-  /** Packets may be lost, so those that we have chosen are asked again, and others that are there, too. */
+  /** Packets may be lost, so the chosen core members are asked again, as are others that have responded. */
   #choose(wanted: number): void {
     let left = wanted;
     for (const trial of this.#trials.values()) {

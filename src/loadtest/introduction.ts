@@ -10,8 +10,8 @@ import { metaOfNode } from './zones.ts';
 const STATE_BYTES = 192;
 
 /**
- * A push/pull message that lists all nodes of a load test as alive, each with this version, extension
- * word and set of layers.
+ * A push/pull message that lists all nodes of a load test as alive, each with this version, capability flags and set of
+ * layers.
  */
 export function introduction(
   nodes: number,

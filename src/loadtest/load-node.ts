@@ -4,7 +4,7 @@ import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import type { NodeView } from './view.ts';
 
-/** After any time of a load test. V8 keeps an integer of this size in the object, but not infinity. */
+/** Later than any time in a load test. V8 stores an integer of this size inline, but would box Infinity. */
 export const NEVER_MS = 2 ** 31 - 1;
 
 /** One node of a load test. */
@@ -27,7 +27,7 @@ export interface LoadNode extends NodeView {
   isLeader: boolean;
   /** The entries of the table's journal before this one were counted. */
   journalRead: number;
-  /** True when the socket has finished a datagram on which the engine has not acted yet. */
+  /** True when the socket has handled a datagram on the fast path, and the engine has not acted on it yet. */
   hasUpdates: boolean;
   packetsBefore: number;
   bytesBefore: number;

@@ -214,7 +214,7 @@ export class LoadThread {
     if (first.engine.memberCount < nodes)
       throw new Error(`only ${first.engine.memberCount} of ${nodes} members were merged`);
     while (first.engine.pollEvent()) {
-      // Nobody needs to hear that it knows all others.
+      // Discard the events about the preloaded members.
     }
     preloadMembersLike(
       first.kernels,

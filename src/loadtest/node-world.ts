@@ -13,10 +13,7 @@ export interface ThreadWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 
   onTurnEnd(index: number): void;
 }
 
-/**
- * The world of one node. It is one small object. Functions of its own would each be another wait for memory
- * in each turn.
- */
+/** The world of one node, as one small object. Per-node closures would each add a cache miss to every turn. */
 export class WorldOfNode implements NodeWorld {
   readonly #thread: ThreadWorld;
   readonly #index: number;

@@ -73,8 +73,8 @@ const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal kills spare nodes so often, each time one for so many of the others. A smaller cluster has none,
- * because failed members count against the majority that confirms the next death.
+ * The rehearsal kills spare nodes REHEARSAL_KILLS times, each time one per NODES_PER_SPARE other nodes. A smaller
+ * cluster has no spares, because failed members count against the majority that confirms the next death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -291,9 +291,9 @@ class LoadFleet implements Stage {
   }
 
   /**
-   * Lets happen what will be measured, with few nodes, before the measurement. V8 compiles the code for a
-   * failure at the first failure. Here a few processes would do this for thousands of nodes at the same
-   * moment, which would distort the result.
+   * Warms up by running the measured failure with a few nodes first. V8 compiles the code for a failure at the first
+   * failure. Here a few processes would do this for thousands of nodes at the same moment, which would distort the
+   * result.
    */
   async #rehearse(): Promise<void> {
     this.#phase = 'rehearsing';
@@ -301,7 +301,7 @@ class LoadFleet implements Stage {
     if (scenario.rehearse) await scenario.rehearse(this);
     else for (let i = 0; i < REHEARSAL_KILLS; i++) await this.#killSpares(this.nodes + i * this.#spares);
     await this.#untilOnTime();
-    // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
+    // Gossip from the rehearsal continues for some seconds, and members become idle five periods after that.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
     this.#killedNodes.reset();

@@ -51,7 +51,7 @@ export class Scheduler {
     node?.driver.handlePackets();
   }
 
-  /** The socket has finished a datagram for the node. */
+  /** The socket has handled a datagram for the node on the fast path. */
   onUpdates(nowMs: number, node: LoadNode): void {
     node.hasUpdates = true;
     this.#plan(node, node.isLeader ? nowMs : nowMs + SETTLE_MS);

@@ -17,12 +17,12 @@ export class Stopwatch {
     return this.#stoppedMs ?? this.#read() - this.#startedMs;
   }
 
-  /** Is paused at this time from now on. */
+  /** Pauses the stopwatch at this time. */
   stop(atMs: number): void {
     this.#stoppedMs = atMs;
   }
 
-  /** Goes on where it stands. */
+  /** Resumes from the paused time. */
   go(): void {
     this.#startedMs = this.#read() - this.nowMs;
     this.#stoppedMs = undefined;

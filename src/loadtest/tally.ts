@@ -23,7 +23,7 @@ export class Tally {
    * must believe that the others are gone.
    */
   faulty: ReadonlySet<number> = new Set();
-  /** By node. NaN: it runs. A map would cost as much as the rest of a dead declaration. */
+  /** The kill time by node; NaN while it runs. A Map lookup would cost as much as the rest of a dead declaration. */
   readonly #killedAtMs: Float64Array;
   readonly #declarations = new Uint32Array(LATENCY_BUCKETS);
   /** By node: the time of the first dead declaration about it, -1 = none. */

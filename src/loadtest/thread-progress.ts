@@ -2,7 +2,7 @@
 const SLACK_MS = 30;
 /** The longest time for which they are held back, ms. */
 const LAG_MS_MAX = 2000;
-/** The numbers of a thread. */
+/** Indexes of the values that each thread publishes. */
 const DRAINED = 0;
 const BUSY_UNTIL = 1;
 const STRIDE = 2;

@@ -9,7 +9,7 @@ export const WHEEL_SPAN_MS = 4096;
 export class Wheel<T> {
   readonly #places: T[][] = Array.from({ length: WHEEL_SPAN_MS }, () => []);
   #size = 0;
-  /** There are no entries before this time. `#taken` entries of this time were removed already. */
+  /** There are no entries before this time. `#next` entries of this time were removed already. */
   #atMs: number;
   #next = 0;
 

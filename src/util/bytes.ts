@@ -114,8 +114,8 @@ export function keepable(part: Uint8Array): Uint8Array {
 }
 
 /**
- * Memory that the caller will write before anybody reads it. When it is long, it has any content: to fill it
- * with zeros would stop the engine as a copy does.
+ * Memory that the caller will write before anybody reads it. A large buffer is not zeroed, because that would block the
+ * engine as a copy does.
  */
 export function allocUnsafe(length: number): Uint8Array<ArrayBuffer> {
   if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);

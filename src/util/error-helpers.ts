@@ -1,4 +1,4 @@
-// Apart from errors.ts, which the other entries of the package import from the main one.
+// Separate from errors.ts, which the package's other entry points import from the main one.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

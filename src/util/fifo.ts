@@ -1,4 +1,4 @@
-/** A queue whose shift() takes constant time. That of an array does not once the array is large. */
+/** A queue whose shift() takes constant time, unlike that of a large array. */
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
   #head = 0;

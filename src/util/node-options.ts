@@ -5,7 +5,8 @@ const PRELOAD = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/;
 const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
 /**
  * The options that matter to our threads: how modules and names are resolved, what is permitted, and how faults show.
- * Node accepts process-wide ones, which hold anyway, only in a line that is unchanged, and it does not list them.
+ * Process-wide options apply to threads anyway. Node accepts them for a worker only in an unchanged option string, and
+ * does not list them.
  */
 const PER_THREAD =
   /^(-C$|--(no-)?(conditions|preserve-symlinks|(experimental-)?(strip-types|transform-types|require-module|detect-module|permission)|allow-|addons|dns-result-order|network-family-autoselection|enable-source-maps|warnings|deprecation|disable-warning|trace-(warnings|deprecation)|unhandled-rejections))/;

@@ -53,8 +53,8 @@ export function converted<T>(options: T, forms: Readonly<Record<string, Form>>):
 }
 
 /**
- * converted(), for a method that must not throw at an unknown option because a release has accepted the call.
- * It warns instead, once for each method and option.
+ * converted(), for a method that must not throw at an unknown option because an earlier release accepted such calls. It
+ * warns instead, once for each method and option.
  */
 export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options === 'object') {

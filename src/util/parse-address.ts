@@ -1,4 +1,4 @@
-// Apart from address.ts, which commands use without loading the library for its error class.
+// Separate from address.ts, so that commands can use that file without loading the library for its error class.
 import { type Address, parseIp } from './address.ts';
 import { HearsayError } from './errors.ts';
 

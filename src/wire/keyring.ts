@@ -49,7 +49,7 @@ export class Keyring {
     return this.#createCipher ? ring.useCiphers(this.#createCipher) : ring;
   }
 
-  /** @internal Calls the listener when the keys or their ciphers may have changed. Returns what ends that. */
+  /** @internal Calls the listener when the keys or their ciphers may have changed. Returns a function to remove it. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

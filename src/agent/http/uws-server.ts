@@ -96,7 +96,7 @@ export class UwsServer implements ServerFace {
   }
 
   async close(deadlineMs: number): Promise<void> {
-    // uWebSockets.js would close a socket twice, and the process would crash.
+    // Empty the list, because closing a socket twice would crash the process.
     for (const socket of [...this.#listening.splice(0), ...this.#secure.values()])
       this.#uws.us_listen_socket_close(socket);
     this.#secure.clear();

@@ -3,7 +3,7 @@ import { type Kind, Refusal } from '../settings/kinds.ts';
 import { readCheck, readService } from './definition.ts';
 import type { Author } from './fields.ts';
 
-/** A list of what configuration files of Consul define, too. */
+/** A list of definitions, in the form that Consul's configuration files also use. */
 function defined<T>(what: string, read: (value: unknown, author: Author) => T): Kind<readonly T[]> {
   return {
     expected: `a list, each a ${what} as in docs/consul.md`,

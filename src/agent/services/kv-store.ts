@@ -5,14 +5,14 @@ import { WriteCopies } from './write-copies.ts';
 
 /** Where keys and values are, on all agents. */
 export const KV_MAP = 'hearsay.kv';
-/** Behind each value stand its flags and when it was written first and last: three numbers. */
+/** Three numbers follow each value: its flags, and the times of its first and last write. */
 const BEHIND_BYTES = 24;
 export const VALUE_BYTES_MAX = 65_536;
-/** All agents hold everything, and look through all keys for those that begin alike. */
+/** Every agent holds the whole store, and scans all keys for a prefix query. */
 const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES_MAX + BEHIND_BYTES };
 /**
- * Flags beyond 2^53 are stored as a 64-bit integer, not as a float. This is added to the time of creation to
- * say so, which also makes an agent that knows only floats skip the entry.
+ * Flags beyond 2^53 are stored as a 64-bit integer, not as a float. This fraction is added to the creation time as a
+ * marker, which also makes an agent that knows only floats skip the entry.
  */
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */
@@ -28,10 +28,7 @@ export interface KvEntry {
   readonly modifiedAt: number;
 }
 
-/**
- * Keys and values for `/v1/kv`, in a map that all agents share: of two writes at the same time the later one
- * stays, and nobody can lock anything.
- */
+/** Keys and values for `/v1/kv`, in a map that all agents share: the last writer wins, and there are no locks. */
 export class KvStore {
   readonly #cluster: Cluster;
   readonly #followers: ((key: string) => void)[] = [];
@@ -84,7 +81,7 @@ export function readEntry(map: ClusterMap, key: string): KvEntry | undefined {
   return stored && decode(key, stored);
 }
 
-/** All that begin so, in the order of their keys. */
+/** All entries with this prefix, sorted by key. */
 export function entriesBelow(map: ClusterMap, prefix: string): KvEntry[] {
   const entries = [...map.entries({ prefix })].flatMap(([key, stored]) => decode(key, stored) ?? []);
   return entries.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -108,7 +105,7 @@ export function writeEntry(
   map.set(key, Buffer.concat([value, new Uint8Array(behind.buffer)]));
 }
 
-/** undefined: another program has written this, and not for Consul's clients. */
+/** undefined when another program has written the value in a different format. */
 function decode(key: string, stored: Uint8Array): KvEntry | undefined {
   const length = stored.length - BEHIND_BYTES;
   if (length < 0) return undefined;

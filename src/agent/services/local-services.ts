@@ -31,7 +31,7 @@ export const CHECKS_MAX = 10_000;
 /** Characters of a check's output that go into the log. */
 const LOGGED_CHARACTERS = 300;
 const ORDER: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
-/** Why a service, or all of them, takes a rest. Its check has this name in Consul, too. */
+/** Ids of the maintenance checks for one service and for the whole member. Consul uses the same ids. */
 const MAINTENANCE = { service: '_service_maintenance:', node: '_node_maintenance' } as const;
 
 /** The worst of all. Without any it is passing. */
@@ -42,8 +42,8 @@ export function worstOf(checks: Iterable<{ readonly status: CheckStatus }>): Che
 }
 
 /**
- * Services of other programs that this agent announces, and their checks. What the cluster hears of them is
- * the worst status of their checks, and of the checks of the whole member.
+ * Services of other programs that this agent announces, and their checks. The announced status of a service is the
+ * worst of its own checks and those of the whole member.
  */
 export class LocalServices {
   readonly #cluster: Cluster;
@@ -51,7 +51,7 @@ export class LocalServices {
   readonly #host: CheckHost;
   readonly #services = new Map<string, LocalService>();
   readonly #checks = new Map<string, LocalCheck>();
-  /** The same by service. '' has those of the whole member. */
+  /** The checks by service id. '' has the checks of the whole member. */
   readonly #byService = new Map<string, Map<string, LocalCheck>>();
   #last: Promise<unknown> = Promise.resolve();
   readonly #followers: (() => void)[] = [];
@@ -102,15 +102,15 @@ export class LocalServices {
     return [...this.#checks.values()];
   }
 
-  /** The checks that say how a service is: its own, and those of the whole member. */
+  /** The checks that determine a service's status: its own, and those of the whole member. */
   checksOf(serviceId: string): readonly RunningCheck[] {
     const checks = [...new Set(['', serviceId])].flatMap((id) => [...(this.#byService.get(id)?.values() ?? [])]);
     return checks.map(({ running }) => running);
   }
 
   /**
-   * Announces a service, or changes it. Checks that it had keep their results. `keepsChecks`: also those that
-   * the new definition does not have. Rejects with ERR_ARGUMENT_INVALID, and then changes nothing.
+   * Announces a service, or changes it. Existing checks keep their results. With `keepsChecks`, checks that the new
+   * definition lacks are kept too. Rejects with ERR_ARGUMENT_INVALID, and then changes nothing.
    */
   register(definition: ServiceDefinition, origin: Origin, keepsChecks = true): Promise<void> {
     return this.#inTurn(() => this.#register(definition, origin, keepsChecks));
@@ -181,7 +181,9 @@ export class LocalServices {
     return true;
   }
 
-  /** A program says how it is. 'not ttl': the agent finds out by itself. */
+  /**
+   * Takes the status that a program reports for a TTL check. Returns 'not ttl' for a check that the agent runs itself.
+   */
   report(checkId: string, status: CheckStatus, output: string): 'done' | 'unknown' | 'not ttl' {
     const check = this.#checks.get(checkId)?.running;
     if (!check) return 'unknown';
@@ -192,8 +194,8 @@ export class LocalServices {
   }
 
   /**
-   * Takes a service out of use, or all of this agent, until it is switched off. False when there is no such
-   * service.
+   * Switches maintenance mode on or off for a service, or with '' for all services of this agent. Returns false when
+   * there is no such service.
    */
   setMaintenance(serviceId: string, isOn: boolean, reason: string): boolean {
     if (serviceId !== '' && !this.#services.has(serviceId)) return false;

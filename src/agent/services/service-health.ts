@@ -14,7 +14,7 @@ export interface ServiceState {
   readonly isDown: boolean;
 }
 
-/** Hears that the checks of an instance have another result than `before`. */
+/** Called when the status of an instance's checks has changed from `before`. */
 export type CheckListener = (instance: Instance, before: Instance['ownStatus']) => void;
 
 interface Tracked {
@@ -25,9 +25,9 @@ interface Tracked {
 }
 
 /**
- * Remembers the instances that failed members took with them, so that a service does not vanish when its last
- * instance crashes. One is remembered until its member is back, pruned or forgotten, or until a new instance
- * of the service takes its place.
+ * Remembers the instances of failed members, so that a service does not vanish when its last instance crashes. An
+ * instance is remembered until its member is back, pruned or forgotten, or until a new instance of the service replaces
+ * it.
  */
 export class ServiceHealth {
   readonly #cluster: Pick<Cluster, 'member'>;
@@ -47,7 +47,7 @@ export class ServiceHealth {
     registry.follow((name) => this.#touch(name));
   }
 
-  /** `changed`: any service has changed. Returns a function that ends this. */
+  /** `changed` is called when any service has changed. Returns a function that unsubscribes. */
   follow(checked: CheckListener, changed: () => void = () => undefined): () => void {
     const listener = { changed, checked };
     this.#listeners.add(listener);

@@ -25,9 +25,9 @@ interface Kept {
 type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
 
 /**
- * Where the services of an agent come from beside HTTP: its settings, and a file in which it keeps what
- * programs have registered, so that they need not do it again when the agent has restarted. Keys and values
- * are kept beside it.
+ * The sources of an agent's services other than HTTP: its settings, and a file that persists what programs have
+ * registered, so that they need not register again after a restart of the agent. The KV store is saved beside that
+ * file.
  */
 export class ServiceSources {
   readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
@@ -48,7 +48,7 @@ export class ServiceSources {
     const { kv, files, log } = this.#agent;
     const folder = this.#folder;
     if (folder === undefined) {
-      // Its failure is that of each request for a key.
+      // If opening fails, each request for a key reports the error.
       kv.open().catch(() => undefined);
       await this.apply(settings);
       return;
@@ -64,7 +64,7 @@ export class ServiceSources {
     this.#services.keepIn(file);
   }
 
-  /** Makes the services of the settings be those that there are. */
+  /** Reconciles the registered services with those in the settings. */
   async apply({ services = [], checks = [] }: ServiceSettings): Promise<void> {
     const [serviceIds, checkIds] = [new Set(services.map(({ id }) => id)), new Set(checks.map(({ id }) => id))];
     for (const { definition, origin } of this.#services.services)

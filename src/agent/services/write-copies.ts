@@ -2,14 +2,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 
-/** Time for one member to take a copy, ms, and rounds that are tried until one has. */
+/** Time for one member to take a copy, ms, and the maximum number of rounds until some member has taken one. */
 const COPY_MS = 500;
 const ROUNDS = 3;
 /** Pause before a busy member is asked again, ms. */
 const BUSY_MS = 10;
 /** Up to this many other members are all given a copy. With more, an exchange with each would cost too much. */
 const ALL_MAX = 8;
-/** Then the others get the write as usual, which takes at most this long without packet loss, ms. */
+/**
+ * In a larger cluster the others get the write by normal replication, which takes at most this long without packet
+ * loss, ms.
+ */
 const SPREAD_MS = 400;
 
 /**

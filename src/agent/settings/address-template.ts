@@ -1,5 +1,5 @@
-// The usual part of go-sockaddr, the template language of the addresses in Consul's files.
-// `make interop ARGS=sockaddr` compares it with that library.
+// The commonly used subset of go-sockaddr, the template language for addresses in Consul's files.
+// `make interop ARGS=sockaddr` compares this implementation with that library.
 import { type Addresses, ownAddresses } from './templates/interfaces.ts';
 import { lookUp, refusal } from './templates/refusal.ts';
 import { isForwardable, isSpecial, select } from './templates/select.ts';

@@ -11,7 +11,7 @@ export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: 
   log_json: ['logFormat', (isJson) => (parseBoolean(isJson) ? 'json' : 'auto')],
 };
 
-/** Generated files have null for what is not set. In two keys, Consul reads an empty text so too. */
+/** Generated files use null for unset keys. For two keys, Consul also treats an empty string as unset. */
 export function isUnset(key: string, value: unknown): boolean {
   return value === null || (value === '' && /^(advertise_addr|node_name)$/i.test(key));
 }

@@ -7,7 +7,7 @@ import { historyPath, recordKeys, unseenKeys } from './key-history.ts';
 import type { AgentClusterOptions } from './options.ts';
 import type { Settings } from './table.ts';
 
-/** With these errors the file is the operator's to change, as a mounted secret is. */
+/** These errors mean that only the operator can change the file, as with a mounted secret. */
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**

@@ -28,13 +28,13 @@ export interface Kind<T> {
   readonly choices?: readonly T[];
   /** Throws a Refusal. */
   read(value: unknown, place: Place): T;
-  /** The value as people write it, where JSON says it worse. */
+  /** Formats the value as people write it, where its JSON would be less readable. */
   toText?(value: T): string;
   /** Combines the values of several files, or of a repeated flag. Without it the last one counts. */
   merge?(first: T, second: T): T;
 }
 
-/** Why a value is none of its kind. `message` never contains the value, which may be a secret. */
+/** Why a value is invalid for its kind. `message` never contains the value, which may be a secret. */
 export class Refusal extends Error {
   /** The message with the value that is at fault. */
   readonly detailed: string;
@@ -64,7 +64,7 @@ export function text(expected = 'a text', pattern = /./s): Kind<string> {
   });
 }
 
-/** Text that another function finds fault with: it throws when it does. */
+/** A kind of text that `parse` validates by throwing. */
 export function parsed(expected: string, parse: (text: string) => unknown): Kind<string> {
   return simple(expected, (given) => {
     if (typeof given !== 'string') return undefined;
@@ -144,7 +144,7 @@ export function list(
 
 type Pairs = Readonly<Record<string, string>>;
 
-/** Names with a text each. */
+/** Name-value pairs of strings. */
 export const PAIRS: Kind<Pairs> = {
   ...simple('name=value pairs, such as role=web', (written) => {
     const given = joinedObject(written);

@@ -5,7 +5,7 @@ import type { ReadSettings } from './read.ts';
 import { shownSettings } from './show.ts';
 import { allSettings, type SettingName, type Settings } from './table.ts';
 
-/** The settings in use. They can be read again while the agent runs; some of them count at once. */
+/** The settings in use. They can be reloaded while the agent runs, and some of them take effect at once. */
 export class LiveSettings {
   #read: ReadSettings;
   readonly #readAgain: () => ReadSettings;
@@ -26,7 +26,7 @@ export class LiveSettings {
     return shownSettings(this.#read);
   }
 
-  /** Answers which settings have changed and count now. Throws when one of them is wrong: then all stay. */
+  /** Returns the settings that have changed and taken effect. Throws when one is invalid, and then changes nothing. */
   reload(): readonly SettingName[] {
     const next = this.#readAgain();
     if (next.problems.length > 0) throw new HearsayError('ERR_CONFIG_INVALID', next.problems.join('; '));

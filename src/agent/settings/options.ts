@@ -3,7 +3,7 @@ import { keysIn } from '../input/secrets.ts';
 import { readText, type Warn } from '../input/text.ts';
 import type { Settings } from './table.ts';
 
-/** Who looks in the morning sees what failed in the night. Serf keeps them as long. */
+/** Long enough for an operator to see in the morning what failed overnight. Serf keeps gone members equally long. */
 const KEEP_GONE_MS = 24 * 3600 * 1000;
 
 /** The options of the Cluster that these settings mean. */
@@ -31,8 +31,8 @@ export function clusterOptions(settings: Settings, seeds: readonly string[], log
 }
 
 /**
- * The keys of the settings, and those of the file. Once the file exists it counts alone: it follows each
- * rotation.
+ * The keys of the settings or of the keys file. Once the file exists, only its keys are used, because it is updated
+ * with each key rotation.
  */
 export function readKeys(
   { keys = [], keysFile }: Pick<Settings, 'keys' | 'keysFile'>,

@@ -157,7 +157,7 @@ class SettingsReader {
   }
 }
 
-/** Lists and pairs are put together; of the rest the last one counts. */
+/** Lists and pairs are merged. For all other settings the last value wins. */
 function merged(name: SettingName, before: unknown, value: unknown): unknown {
   const { merge } = (SETTINGS[name] as Setting).kind;
   return merge && before !== undefined ? merge(before, value) : value;

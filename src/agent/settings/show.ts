@@ -3,7 +3,7 @@ import type { AgentContext } from '../context.ts';
 import type { ReadSettings } from './read.ts';
 import { allSettings } from './table.ts';
 
-/** The settings with their origins. In place of a secret stands how many there are. */
+/** The settings with their origins. Secret values are replaced by their count. */
 export function shownSettings({ values, origins }: ReadSettings): AgentContext['settings'] {
   return Object.fromEntries(
     allSettings().map(([name, { isSecret }]) => {

@@ -277,7 +277,7 @@ export const SETTINGS = {
     group: 'services',
     help: 'service definitions with their health checks (docs/consul.md)',
     isFileOnly: true,
-    // Headers of checks may be.
+    // The headers of checks may contain secrets.
     isSecret: true,
     isLive: true,
     aliases: ['service'],
@@ -392,7 +392,7 @@ export function allSettings(): readonly (readonly [SettingName, Setting])[] {
 }
 
 const words = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-/** A flag gives one tag, or one name: it is called so. */
+/** These flags are in the singular, because each occurrence gives one item. */
 const SINGULAR: Readonly<Record<string, string>> = { tags: 'tag', allowedCidrs: 'allow-from', handlers: 'handler' };
 
 /** `--join`, or undefined when it has none. */

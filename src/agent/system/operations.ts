@@ -45,7 +45,7 @@ export class Operations {
     return this.#services.start(settings);
   }
 
-  /** Resolves when members were looked for once. The agent is ready then, also when nobody was found. */
+  /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
     // An agent can show that an instance has crashed only if it knew the instance before.
@@ -79,7 +79,7 @@ export class Operations {
     void this.#dns?.close();
   }
 
-  /** The agent has left. Scripts that hear of it have this time to end. */
+  /** The agent has left. The handlers for its leave have this much time to finish. */
   async close(deadlineMs: number): Promise<void> {
     await Promise.all([
       this.#agent.files.close(),
@@ -90,8 +90,8 @@ export class Operations {
   }
 
   /**
-   * Opens the address for Prometheus and for orchestrators, which come from other machines and have no token.
-   * They may read what says nothing about single members.
+   * Opens the address for Prometheus and for orchestrators, which come from other machines and have no token. It serves
+   * only data that reveals nothing about individual members.
    */
   async #listen(address: string): Promise<void> {
     const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent)];

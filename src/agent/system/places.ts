@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * Where the agents of this machine have their unix sockets. Each user has a folder that nobody else may
- * enter, so the rights of the folder and of the socket say who may steer an agent.
+ * Where the agents of this machine have their unix sockets. Each user has a folder that nobody else may enter, so the
+ * permissions of the folder and of the socket decide who may control an agent.
  */
 
 /** The port of the first agent's HTTP server. */
@@ -24,7 +24,7 @@ const HASH_CHARACTERS = 8;
 const CONNECT_MS = 1000;
 
 export interface LocalAgent {
-  /** Name of the socket's file without its ending: the agent's name as far as a file can have it. */
+  /** The socket's file name without its extension: the agent's name, sanitized for use as a file name. */
   readonly name: string;
   readonly socket: string;
 }
@@ -57,7 +57,7 @@ function nameBytesMaxIn(folder: string): number {
   return PATH_BYTES_MAX - Buffer.byteLength(join(folder, SUFFIX));
 }
 
-/** A member's name as far as a file can have it. */
+/** A member's name, sanitized and shortened for use as a file name. */
 function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
   if (plain === name && name.length <= bytesMax) return name;
@@ -125,7 +125,7 @@ export async function removeStale(socket: string): Promise<void> {
   if (!(await answers(socket))) rmSync(fileOf(socket), { force: true });
 }
 
-/** Lets those find and use a listening socket whom `mode` allows. */
+/** Makes a listening socket discoverable and usable by the users that `mode` allows. */
 export function publish(socket: string, mode: number): void {
   if (process.platform === 'win32') writeFileSync(fileOf(socket), '');
   else chmodSync(socket, mode);

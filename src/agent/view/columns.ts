@@ -5,7 +5,7 @@ const STATES: Readonly<Record<Member['status'], StateLetter>> = { alive: 'a', su
 const FORGOTTEN: StateLetter = '-';
 /** Changes of a round trip below this share are not worth a message. */
 const TRIP_SHARE = 0.1;
-/** So many empty places and unused words are always fine. */
+/** Up to this many empty rows and unused dictionary entries never count as waste. */
 const WASTE_MIN = 1000;
 
 /** What viewers receive about one member. */
@@ -18,14 +18,14 @@ interface Row {
   service: number;
   version: number;
   trip: number;
-  /** What these were made of. As long as it is the same object, nothing has changed. */
+  /** The Member from which this row was made. As long as it is the same object, nothing has changed. */
   source: Member | undefined;
 }
 
 /** The parts of a Change that are about members. */
 export type MemberChange = Pick<Change, 'added' | 'dictionaries' | 'states' | 'updates'>;
 
-/** Texts that many members share, by their place. */
+/** Strings that many members share, referenced by index. */
 class Dictionary {
   readonly texts: string[] = [''];
   readonly #places = new Map([['', 0]]);
@@ -77,8 +77,8 @@ export class Columns {
   }
 
   /**
-   * Takes over what the cluster says now, and answers what is different. `since`: when something happened to
-   * a member, as far as it is known.
+   * Updates the rows from the current members, and returns the differences. `since` returns the time of a member's last
+   * known event.
    */
   update(members: readonly Member[], since: (name: string) => number): MemberChange {
     if (members === this.#members) return {};

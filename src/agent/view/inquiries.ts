@@ -1,10 +1,10 @@
 import type { Agreement, Cluster, SuspicionReport } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 
-/** Time between two looks. */
+/** Interval between two inquiries, ms. */
 const LOOK_MS = 10_000;
 /**
- * The same after the number of members has changed by more than a share, so that the answers no longer fit.
+ * The shorter interval after the member count has changed by more than CHANGED_SHARE, which makes the answers stale.
  */
 const LOOK_AGAIN_MS = 1000;
 const CHANGED_SHARE = 0.01;
@@ -12,8 +12,8 @@ const CHANGED_SHARE = 0.01;
 const WAITING_MS = 250;
 
 /**
- * What the member table does not say. The engine is asked for it, and it asks other members whether they
- * agree. Only while somebody looks.
+ * Data that the member table lacks. It comes from the engine, which also asks other members whether they agree. It is
+ * fetched only while a viewer is connected.
  */
 export class Inquiries {
   /** Lifeguard's score of this member. */
@@ -45,7 +45,7 @@ export class Inquiries {
     this.#onUpdate = onUpdate;
   }
 
-  /** The agreement is about other members than there are now. */
+  /** True when the member count has changed too much since the agreement was measured. */
   get isOutdated(): boolean {
     return Math.abs(this.#living() - this.#askedOf) > CHANGED_SHARE * this.#askedOf;
   }
@@ -68,7 +68,7 @@ export class Inquiries {
     this.#onUpdate();
   }
 
-  /** Somebody is suspected, or it ended; or a new viewer knows nothing yet. */
+  /** Call this when a suspicion has begun or ended, or when a new viewer has connected. */
   async lookAtSuspicions(): Promise<void> {
     if (this.#isAskingForSuspicions || !this.#isWatched()) return;
     this.#isAskingForSuspicions = true;
@@ -86,7 +86,7 @@ export class Inquiries {
     if (this.waiting.length > 0) this.#clock.after(WAITING_MS, () => void this.lookAtSuspicions());
   }
 
-  /** Estimated round trips, ms, once. */
+  /** Returns the estimated round trips, ms, and clears them. */
   takeTrips(): ReadonlyMap<string, number> {
     const trips = this.#trips ?? new Map();
     this.#trips = undefined;

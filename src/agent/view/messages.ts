@@ -10,8 +10,8 @@
  */
 
 /**
- * State of a member in one letter: alive, suspected, failed, left; `b`: alive, but its application is
- * blocked; `-`: it was forgotten, and its place stays empty.
+ * State of a member in one letter: alive, suspected, failed, left; `b`: alive, but its application is blocked; `-`: it
+ * was forgotten, and its row stays empty.
  */
 export type StateLetter = 'a' | 's' | 'f' | 'l' | 'b' | '-';
 
@@ -23,14 +23,11 @@ export interface MemberColumns {
   readonly state: string;
   /** When the state began. */
   readonly since: readonly number[];
-  /** Place in `zones`; zone 0 is '' for members without one. */
+  /** Index into `zones`; zone 0 is '' for members without one. */
   readonly zone: readonly number[];
-  /** Place in `services`: the tag `service` or `role`; 0 is ''. */
+  /** Index into `services`: the tag `service` or `role`; 0 is ''. */
   readonly service: readonly number[];
-  /**
-   * Place in `versions`: `hearsay`, `hearsay, older release` or `memberlist 5`. No release number is
-   * gossiped.
-   */
+  /** Index into `versions`: `hearsay`, `hearsay, older release` or `memberlist 5`. No release number is gossiped. */
   readonly version: readonly number[];
   /** Estimated round trip from the agent in hundredths of a millisecond; -1 when it is not known. */
   readonly trip: readonly number[];
@@ -78,7 +75,7 @@ export interface AgentInfo {
   readonly isReadOnly: boolean;
 }
 
-/** The two answers that the page gives first. */
+/** The summary that the dashboard shows first. */
 export interface Summary {
   readonly alive: number;
   readonly suspected: number;
@@ -95,7 +92,7 @@ export interface Summary {
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
   /** Unavailable shards and discarded state: how many problems, and the first 16. Undefined without any. */
   readonly shardProblems?: { readonly count: number; readonly texts: readonly string[] };
-  /** Undefined until the present members were asked. They are asked while somebody looks. */
+  /** Undefined until the current members have been asked. They are asked only while a viewer is connected. */
   readonly agreement?: Agreement;
 }
 
@@ -204,7 +201,7 @@ export interface Suspicion {
   readonly id: number;
   readonly name: string;
   readonly startedAt: number;
-  /** Time to answer when nobody else suspects it, and when enough others do. */
+  /** The suspicion timeout without confirmations by other members, and with enough of them. */
   readonly longestMs: number;
   readonly shortestMs: number;
   readonly outcome: 'waiting' | 'answered' | 'failed' | 'left';
@@ -314,7 +311,7 @@ export interface MapEntry {
   readonly at: number;
 }
 
-/** A line from the agent's zone to another one, as its relays see it. */
+/** A link from the agent's zone to another zone, as its relays see it. */
 export interface Line {
   readonly zone: string;
   /** 0 while both zones have the same list of members. Otherwise the time since they last had. */
@@ -332,7 +329,7 @@ export interface Network {
   readonly zones: readonly string[];
   /** Median round trip from zone to zone, ms: `trips[from][to]`; null when it is not known. */
   readonly trips: readonly (readonly (number | null)[])[];
-  /** The same an hour ago, or when the agent started: what is usual. */
+  /** The baseline: the round trips an hour ago, or when the agent started. */
   readonly usual: readonly (readonly (number | null)[])[];
   /** Zones that no member of the agent's zone can reach. */
   readonly lost: readonly string[];

@@ -5,19 +5,19 @@ import type { Network } from './messages.ts';
 
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 5000;
-/** What was usual an hour ago is compared with. */
+/** The round trips of an hour ago are the baseline. */
 const HOUR_MS = 3_600_000;
 const KEEP_MS = 300_000;
-/** Pairs of members that stand for two zones. */
+/** Maximum number of member pairs that are sampled for two zones. */
 const PAIRS_MAX = 64;
-/** Steps until the longest axis of the cloud of members is found. */
+/** Number of power iterations for finding the principal axis of the coordinates. */
 const STEPS = 30;
 
 type Trips = Network['trips'];
 
 /**
- * Round trips between zones, and the members on a plane, from network coordinates. Where members keep to
- * their zone, there are none for other zones: then the relays have measured the lines.
+ * Round trips between zones, and the members on a plane, from network coordinates. When members probe only their own
+ * zone, there are no coordinates for other zones, and the relays' measurements are used instead.
  */
 export class NetworkView {
   readonly #cluster: Cluster;
@@ -134,7 +134,7 @@ function without(point: Vector, axis: Vector): Vector {
 /** The direction in which the points differ most: the first principal axis, by power iteration. */
 function longestAxis(points: readonly Vector[]): Vector {
   const size = points[0]?.length ?? 0;
-  // A start that no symmetric cloud is at right angles to.
+  // A start vector that is not orthogonal to the axis of any symmetric set of points.
   let axis: Vector = Array.from({ length: size }, (_, i) => 1 / (i + 1));
   for (let step = 0; step < STEPS; step++) {
     const next = new Array<number>(size).fill(0);

@@ -3,10 +3,10 @@ import type { Instance } from '../../index.ts';
 /** Characters of a value or message that viewers see. */
 const TEXT_MAX = 200;
 
-/** The beginning of a text; undefined when it is none. */
+/** The beginning of the data as text; undefined when it is binary. */
 export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
-  // No text has characters below the tabulator.
+  // Text has no control characters below the tab.
   return start.some((byte) => byte < 9) ? undefined : Buffer.from(start).toString();
 }
 

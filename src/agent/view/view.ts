@@ -24,9 +24,9 @@ import { problemsOf } from './shard-words.ts';
 import { beginningOf, instanceText } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
-/** Changes are put together for this long. The first one after a quiet time goes out at once. */
+/** Changes are batched for this long, ms. The first change after an idle period is sent at once. */
 export const CHANGE_MS = 250;
-/** The same while nobody looks. */
+/** The batching time while no viewer is connected, ms. */
 const UNWATCHED_MS = 5000;
 /** A viewer hears something at least this often. */
 const HEARTBEAT_MS = 2000;
@@ -34,7 +34,7 @@ const HEARTBEAT_MS = 2000;
 const SNAPSHOT_MS = 1000;
 /** Changes since the snapshot that are kept for new viewers. */
 const RECENT_MAX = 64;
-/** Members that do not agree, and services that are down, of which viewers hear the names. */
+/** Maximum number of disagreeing members, and of down services, whose names are sent to viewers. */
 const NAMED_MAX = 16;
 
 const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
@@ -56,9 +56,9 @@ export interface PackedSnapshot {
 }
 
 /**
- * What viewers see of the cluster. There is one view for all of them, so what it costs does not depend on how
- * many there are: the members are read from shared memory, a change is written once, a snapshot is compressed
- * once. The engine's thread is asked for three small things every ten seconds, only while somebody looks.
+ * What viewers see of the cluster. There is one view for all of them, so what it costs does not depend on how many
+ * there are: the members are read from shared memory, a change is written once, a snapshot is compressed once. The
+ * engine's thread is asked for three small things every ten seconds, and only while a viewer is connected.
  */
 export class View implements Channel {
   readonly path = LIVE_PATH;
@@ -139,7 +139,7 @@ export class View implements Channel {
     if (this.#snapshot && (!this.#isOutdated || now - this.#snapshot.madeAt < SNAPSHOT_MS)) return this.#snapshot;
     const json = JSON.stringify(this.#describe());
     const packed = compress(json);
-    // Whoever waits for it hears of it.
+    // The error reaches the callers that await the snapshot.
     packed.catch(() => undefined);
     this.#snapshot = {
       etag: `"${this.#run}-${this.#number}"`,
@@ -173,7 +173,7 @@ export class View implements Channel {
     };
   }
 
-  /** While nobody looks, changes are not read as they come. */
+  /** While no viewer is connected, changes are not read as they arrive. */
   #refresh(): void {
     if (this.#clock.now() - this.#changedAt >= CHANGE_MS) this.#change();
   }
@@ -276,7 +276,7 @@ export class View implements Channel {
     this.#recent = [];
   }
 
-  /** Viewers notice the other run, and get a new snapshot. */
+  /** Starts a new run. Viewers notice the changed `run`, and fetch a new snapshot. */
   #beginAnew(): void {
     const before = this.#columns;
     this.#columns = new Columns();

@@ -3,24 +3,23 @@ import { sameEndpoint } from '../../util/address.ts';
 import { Budget } from './budget.ts';
 import { type Observation, PassiveView } from './passive-view.ts';
 
-/** What members say to keep their views. */
+/** The messages with which members maintain their views. */
 export type ViewMessage =
   /** A newcomer has only our address. */
   | { readonly kind: 'join' }
-  /** A newcomer looks for neighbours. It walks this many more steps. */
+  /** A random walk that finds neighbours for a newcomer. It has `steps` hops left. */
   | { readonly kind: 'walk'; readonly member: MemberRef; readonly steps: number }
-  /** Be my neighbour. Urgent: even if you must part with another one. */
+  /** A request to become a neighbour. With `isUrgent`, the receiver accepts even if it must evict another neighbour. */
   | { readonly kind: 'ask'; readonly isUrgent: boolean }
   /** `replaced` was evicted, and needs another neighbour. */
   | { readonly kind: 'answer'; readonly isAccepted: boolean; readonly replaced?: MemberRef | undefined }
   /**
-   * We are neighbours no more. `isLeaving`: the sender stops. `others` may be neighbours instead, and the
-   * first of them most likely.
+   * Ends the neighbour relation. `isLeaving`: the sender stops. `others` are candidates to replace it, the best first.
    */
   | { readonly kind: 'part'; readonly isLeaving: boolean; readonly others: readonly Observation[] }
   /** A sample of the members that the origin knows, beginning with the origin. It takes a random walk. */
   | { readonly kind: 'shuffle'; readonly steps: number; readonly others: readonly Observation[] }
-  /** As many members that the end of the walk knows. */
+  /** The reply to a shuffle: an equally large sample from the member at the end of the walk. */
   | { readonly kind: 'exchange'; readonly others: readonly Observation[] }
   /** A heartbeat for neighbours. */
   | { readonly kind: 'heartbeat' };
@@ -47,9 +46,7 @@ export interface ViewSettings {
   readonly active: number;
   /** Other members that we know. */
   readonly passive: number;
-  /**
-   * Steps between two members that exchange a part of what they know, or that become neighbours by a join.
-   */
+  /** Length of the random walks of shuffles and joins. */
   readonly steps: number;
   /** With this many steps left, a newcomer gets into the passive view. */
   readonly passiveSteps: number;
@@ -89,11 +86,11 @@ const ASKED_FACTOR = 2;
 /** After so many refusals we wait for the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
- * Of all shuffles in a large group, the share in which we also turn to a contact. One success merges two
+ * The fraction of shuffles in a large group that also go to a contact. It is small because one success merges two
  * groups, and all members may have the same contact.
  */
 const OUTSIDE_SHARE = 0.1;
-/** Exchanges that we accept after a shuffle. Another one may be on its way still. */
+/** Number of shuffle replies that we accept after a shuffle. An earlier reply may still be in flight. */
 const AWAITED_MAX = 2;
 /** Failed neighbours that we remember, because they may only have been cut off. */
 const LOST_MAX = 8;
@@ -242,7 +239,7 @@ export class HyParView {
 
   #onJoin(nowMs: number, from: MemberRef): void {
     if (!this.#replacements.spend(nowMs)) {
-      // Too many at once. It can ask the members that we name.
+      // Too many requests at once. The sender can ask the members that we name instead.
       if (this.#shuffles.spend(nowMs)) this.#port.send(from, { kind: 'exchange', others: this.#members(nowMs) });
       else this.#port.refuse();
       return;
@@ -276,7 +273,7 @@ export class HyParView {
   #onAnswer(nowMs: number, from: MemberRef, isAccepted: boolean, replaced: MemberRef | undefined): void {
     const wasAsked = this.#forgetAsked(from.name);
     if (isAccepted && wasAsked) this.#add(nowMs, from, replaced);
-    // It came too late: we have asked others since then.
+    // The answer came too late: we have asked others since then.
     else if (isAccepted && this.#neighbourOf(from.name) === undefined) this.#part(from, []);
     else if (wasAsked) {
       this.#refused.add(from.name);
@@ -288,7 +285,7 @@ export class HyParView {
     if (this.#neighbourOf(from.name) === undefined) return;
     this.#lose(nowMs, from.name, isLeaving ? 'left' : 'replaced');
     if (isLeaving) this.#passive.remove(from.name);
-    // It needs no neighbour.
+    // The sender needs no neighbour.
     else this.#refused.add(from.name);
     for (const other of others) this.#learn(nowMs, other);
     const [first] = others;
@@ -325,7 +322,7 @@ export class HyParView {
 
   #onHeartbeat(nowMs: number, from: MemberRef): void {
     if (this.#neighbourOf(from.name)) return;
-    // Its answer was lost, or our last word to it.
+    // Either its answer to us or our last message to it was lost.
     if (this.#forgetAsked(from.name)) this.#add(nowMs, from);
     else this.#part(from, []);
   }
@@ -367,7 +364,7 @@ export class HyParView {
     if (chosen) this.#ask(nowMs, chosen.member, true);
   }
 
-  /** Sends some members that we know on a walk. Its end answers with others. */
+  /** Sends a sample of known members on a random walk. The member at its end replies with its own sample. */
   #exchange(nowMs: number, to: MemberRef, steps: number): void {
     const others = this.#members(nowMs);
     this.#given = others;

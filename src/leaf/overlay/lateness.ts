@@ -1,13 +1,13 @@
 const SAMPLES = 32;
-/** Before anything is known. */
+/** The initial estimate, before any sample, ms. */
 const FIRST_MS = 333;
 const MARGIN = 1.5;
 const WAIT_MS_MIN = 20;
 const WAIT_MS_MAX = 3000;
 
 /**
- * How much later than its first announcement a message arrives. Who waits less than that asks for messages
- * that are on their way, and gets them twice.
+ * Estimates how long after its first announcement a message arrives. A member that waits less than this requests
+ * messages that are still in flight, and gets them twice.
  */
 export class Lateness {
   readonly #samples = new Float64Array(SAMPLES).fill(FIRST_MS);

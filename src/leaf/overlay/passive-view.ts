@@ -34,8 +34,8 @@ export class PassiveView {
   }
 
   /**
-   * Adds a member, or makes its entry younger. When the view is full, the member takes the place of one of
-   * `given`, which another member has now, or else of a random one.
+   * Adds a member, or refreshes its entry. When the view is full, the member replaces one of `given`, the entries that
+   * we have just sent to another member, or else a random entry.
    */
   add(nowMs: number, { member, ageMs }: Observation, given: readonly Observation[] = []): void {
     if (ageMs > AGE_MS_MAX) return;
@@ -66,7 +66,7 @@ export class PassiveView {
     const entries = this.#entries;
     const found: Observation[] = [];
     while (found.length < count && found.length < entries.length) {
-      // The members that are already chosen stand at the start.
+      // The members that are already chosen are at the start of the array.
       const at = found.length + this.#below(entries.length - found.length);
       const entry = entries[at] as Entry;
       const ageMs = nowMs - entry.heardMs;

@@ -7,7 +7,7 @@ export interface Payload {
   readonly id: string;
   /** How often it was sent until it arrived here. */
   readonly hops: number;
-  /** Time since its origin sent it, without the time on the way, ms. */
+  /** Time since its origin sent it, excluding network transit, ms. */
   readonly ageMs: number;
   readonly origin: string;
   readonly data: Uint8Array;
@@ -77,7 +77,7 @@ interface Kept extends Payload {
 interface Missing {
   readonly announcedMs: number;
   dueMs: number;
-  /** The next one to ask stands first. */
+  /** The next member to ask comes first. */
   announcers: { readonly name: string; readonly hops: number }[];
   /** Names of the members that we have asked for it. */
   readonly asked: string[];
@@ -103,9 +103,9 @@ export class Plumtree {
   #announceAtMs = Number.POSITIVE_INFINITY;
   /** Not later than the first timer of a missing message. */
   #missingAtMs = Number.POSITIVE_INFINITY;
-  /** A neighbour was lost to which the tree led. */
+  /** We have lost a neighbour that was linked to us in the tree. */
   #hasGap = false;
-  /** Older messages are none of our business. */
+  /** Messages from before this time are ignored. */
   #startedMs: number | undefined;
 
   constructor(port: TreePort, settings: TreeSettings = TREE_SETTINGS) {
@@ -125,7 +125,7 @@ export class Plumtree {
   /** A new neighbour. It may have missed what we have, so we announce that. */
   up(nowMs: number, member: MemberRef): void {
     this.#startedMs ??= nowMs;
-    // The first message makes a tree out of all links. Later ones join it only in place of a lost one.
+    // The first message prunes the links to a tree. A later link joins the tree only to replace a lost one.
     const hasTree = [...this.#links.values()].some(({ isEager }) => !isEager);
     const [grafts, asked] = [new Budget(GRAFTS_PER_SECOND), new Budget(GRAFTS_PER_SECOND)];
     const link = { member, isEager: !hasTree, grafts, asked };
@@ -274,7 +274,9 @@ export class Plumtree {
     return true;
   }
 
-  /** If somebody had the message much earlier than its sender, it takes the place of the sender. */
+  /**
+   * If an announcer had the message many hops earlier than its sender, the announcer replaces the sender in the tree.
+   */
   #shorten(sender: Link, hops: number, { announcers }: Missing): void {
     const better = announcers.find((each) => hops - each.hops >= this.#settings.shorterBy);
     const link = better && this.#links.get(better.name);

@@ -45,7 +45,7 @@ const FLAPPING = { members: 40, ms: 5000 } as const;
 /** Faults between two checkpoints. */
 const ROUND_FAULTS = 12;
 const LOSSES = [0.01, 0.05, 0.1, 0.3] as const;
-/** From a hiccup to a pause after which the member is forgotten. */
+/** Pause durations, from a brief one to one after which the member is forgotten. */
 const PAUSES_MS = [200, 1500, 8000, 40_000] as const;
 /** Below and above the largest error that maps accept from another member (60 s). */
 const CLOCK_ERRORS_MS = [-300_000, -5000, 5000, 300_000] as const;

@@ -30,8 +30,7 @@ export class CalmChecker implements Checker {
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
     if (this.#since === undefined || !('member' in event) || event.type === 'probe') return;
-    // Nodes that hold a made-up member for dead and others that hold it for left agree at their next
-    // exchange.
+    // Nodes that list a spoofed member as dead and nodes that list it as left converge at their next exchange.
     if (!this.#since.nodes.has(event.member.name)) return;
     throw new Error(
       `${this.name}: at ${nowMs} ms ${node.name} heard "${event.type}" of ${event.member.name}, and nothing had happened`,

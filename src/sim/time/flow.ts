@@ -19,9 +19,9 @@ interface Call {
 }
 
 /**
- * Lets virtual time pass while somebody waits for it; otherwise it stands still. Whenever the program under
- * test has received something, the event loop runs once before time continues. By then all promises that
- * could settle have settled. So the program acts at the right moment, and in the same order in each run.
+ * Lets virtual time pass while somebody waits for it; otherwise time is paused. Whenever the program under test has
+ * received something, the event loop runs once before time continues. By then all promises that could settle have
+ * settled. So the program acts at the right moment, and in the same order in each run.
  */
 export class Flow {
   readonly #timeline: Timeline;

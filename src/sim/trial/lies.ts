@@ -68,7 +68,7 @@ export function drawFalseState(prng: Prng, victims: readonly MemberInfo[]): Uint
       incarnation: isTrue ? victim.incarnation : drawIncarnation(prng, victim),
       state: isTrue ? victim.status : prng.below(STATUS.left + 1),
       vsn: VSN,
-      // A random word can claim that the member is stalled, or runs another profile.
+      // Random capability flags can claim that the member is stalled, or runs another profile.
       ext: prng.below(4) === 0 ? (prng.next() | EXT.present) >>> 0 : 0,
     };
   });

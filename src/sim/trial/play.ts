@@ -6,7 +6,7 @@ import type { TrialParameters } from './parameters.ts';
 
 /** What happens to a simulated cluster. */
 export interface Playable {
-  /** Throws when a promise is broken. */
+  /** Throws when a guarantee is broken. */
   run(): void;
   /** Virtual time until the healed cluster agreed, ms. */
   readonly healMs: number;

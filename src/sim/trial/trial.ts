@@ -86,7 +86,7 @@ class Trial implements Playable {
     const { nodes, clockRates, lanNodes } = this.#parameters;
     const simulation = this.#simulation;
     const { ringIntervalMs, urgentNews } = tuningOf('lan');
-    // Any node may be the only one that is left on its side.
+    // All nodes are seeds, because any node may be the only one left on its side of a partition.
     const seeds = Array.from({ length: nodes }, (_, i) => `n${i}`);
     for (let i = 0; i < nodes; i++) {
       const tuning = lanNodes.includes(`n${i}`) ? { ringIntervalMs, urgentNews } : {};
@@ -118,7 +118,7 @@ class Trial implements Playable {
     for (const { atMs, act } of moments) {
       this.#runTo(atMs, periodMs);
       act();
-      // Check at once. A queue that is too full is so only until its next packet.
+      // Check at once, because an overfull queue lasts only until the node's next packet.
       simulation.run(0);
     }
     this.#runTo(endMs, periodMs);
@@ -138,7 +138,7 @@ class Trial implements Playable {
     network.options = { ...network.options, loss: 0, duplication: 0, reordering: 0, brokenStreams: 0, bandwidth: 0 };
     const startMs = simulation.nowMs;
     const pausedMs = Math.max(0, ...simulation.up.map(({ pausedUntilMs }) => pausedUntilMs - startMs));
-    // Made-up members count too: the more members there are, the longer suspicions last.
+    // Spoofed members count too: the more members there are, the longer suspicions last.
     const known = simulation.up.map(({ engine }) => engine.members().length);
     this.boundMs = pausedMs + liveBoundMs(config, Math.max(simulation.nodes.size, ...known));
     const agree = (): boolean =>

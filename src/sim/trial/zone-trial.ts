@@ -26,7 +26,7 @@ interface ZoneParameters {
   /** One way between two zones, ms, and the share of packets that is lost there. */
   readonly lineMs: number;
   readonly loss: number;
-  /** Only the lines between the zones fail. Then nobody may be suspected. */
+  /** Only the links between the zones fail. Then nobody may be suspected. */
   readonly isCalm: boolean;
   readonly faults: number;
 }
@@ -39,7 +39,7 @@ function draw(prng: Prng): ZoneParameters {
     sizes: Array.from({ length: 2 + prng.below(3) }, () => 1 + prng.below(SIZE_MAX)),
     withoutZone,
     profile: pick(['fast', 'fast', 'lan']),
-    // Members without a zone watch everybody, and the profile fast is not made for long lines.
+    // Members without a zone probe everybody, and the profile `fast` is not made for high-latency links.
     lineMs: pick(withoutZone > 0 ? [5, 40] : [5, 40, 150]),
     loss: pick([0, 0.02, 0.5]),
     isCalm,
@@ -81,7 +81,7 @@ class ZoneTrial implements Playable {
   readonly #prng: Prng;
   /** The zone of each node when it was started, '' for none. */
   readonly #zones = new Map<string, string>();
-  /** Lines that are cut, as 'from to'. */
+  /** Links between zones that are cut, as 'from to'. */
   readonly #cut = new Set<string>();
   #loss: number;
 
@@ -196,7 +196,7 @@ class ZoneTrial implements Playable {
       default: {
         const its = this.#zones.get(name) as string;
         if (its === '' || !simulation.node(name).isUp) return () => {};
-        // It says that it is in another zone, and very old.
+        // The member claims to be in another zone, and very old.
         record(`${name} says that it is in ${zone || its}`);
         this.#setTags(name, zone || its, 0);
         return () => {

@@ -3,7 +3,7 @@ import type { HostEvent, ProgramPort } from '../shards/hosts.ts';
 
 /** Each wallet pays one shop, so a fault touches such a pair or does not. */
 export const PAIRS = 8;
-/** It lasts through most runs, because the calls of an empty wallet write nothing. */
+/** The opening balance lasts through most runs. That matters because the calls of an empty wallet write nothing. */
 export const OPENING_CENTS = 200;
 
 export const walletKey = (pair: number): string => `wallet-${pair}`;

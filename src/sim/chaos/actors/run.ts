@@ -123,7 +123,7 @@ export class ActorRun {
   }
 
   /**
-   * The silence of a killed host looks like another pause for as long as its pause allowance (protocol §24.7). So the
+   * After a pause, the others tolerate the silence of a killed host for its pause allowance (protocol §24.7). So the
    * fault lasts that long, unless all hosts see the death sooner.
    */
   async #whileExcused(name: string, pausedMs: number): Promise<void> {
