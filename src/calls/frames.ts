@@ -10,7 +10,7 @@ import { Fifo } from '../util/fifo.ts';
  * message. The bodies, by service:
  *
  *   0 messages   1 with a topic, else 0 | data
- *   1 requests   about u8, as in an envelope | request        reply: outcome u8 | answer
+ *   1 requests   requestKind u8, as in an envelope | request  reply: outcome u8 | answer
  *   2 calls, 3 control: src/shards/messages.ts
  */
 export const FRAME = {

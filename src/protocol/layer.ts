@@ -115,7 +115,10 @@ export interface LayerKind<Options = unknown> {
   readonly keepsToZone?: boolean;
   /** @internal Further bits that a member with this layer announces among its layers. */
   readonly abilities?: number;
-  /** @internal Counters of the engine from before there were layers. Only hearsay's own layers have them. */
+  /**
+   * @internal The deprecated counters in the engine's statistics that a layer maintains. Only hearsay's own layers have
+   * them.
+   */
   readonly deprecatedCounters?: {
     readonly received: 'averagesReceived' | 'stateMessagesReceived';
     readonly refused?: 'averagesRefused';

@@ -47,7 +47,7 @@ export class Offers {
     // An older offer has come late, on a link that its sender has given up.
     if (last && offer.serial <= last.serial)
       return offer.serial === last.serial ? last.outcome : Promise.resolve('refused');
-    // A state is a view of its message, which may share memory with many others.
+    // The state is copied, because it is a view of a record that may hold many other messages.
     const outcome = this.#judge(offer, offer.hasState ? state.slice() : undefined);
     known.byId.set(offer.id, { serial: offer.serial, outcome });
     return outcome;

@@ -27,7 +27,10 @@ export interface SetOptions {
 
 /** Options of a map's `snapshot()`. */
 export interface SnapshotOptions {
-  /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
+  /**
+   * Limits the snapshot to these shared keys, including their deletions. Use it for an incremental snapshot, which you
+   * restore after a full one. Default: the whole map.
+   */
   readonly keys?: Iterable<string> | undefined;
 }
 

@@ -59,7 +59,10 @@ export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
  * small enough to keep each turn short, whatever they contain (docs/limits.md).
  */
 export const TURN_BYTES = 8 * 1024;
-/** After turns of this many ms the event loop continues, so that timers and streams get their time. */
+/**
+ * The time budget of one pass of consecutive turns, ms. Delivery then yields to the event loop, so that timers and
+ * streams can run.
+ */
 export const PASS_MS = 10;
 /** Largest payload of a UDP datagram over IPv4. */
 export const DATAGRAM_BYTES_MAX = 65507;

@@ -279,8 +279,8 @@ export class BatchedSocket implements PacketSocket {
     const next = (): void => {
       if (this.hasUndelivered) this.#drain(false);
     };
-    // There is one pass between two turns of the timers. Immediates run right after the sockets, so from
-    // there the next pass is one immediate later.
+    // Timers must run between two passes. An immediate that is set in the poll phase runs before the next timers, so
+    // the next pass then needs a second immediate.
     setImmediate(isPolled ? () => setImmediate(next) : next);
   }
 

@@ -24,8 +24,9 @@ const POOL_SIZE = 10;
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
- * Fails while a table is locked. An ordinary statement waits for table locks before it can set its lock timeout, and
- * its server process keeps waiting even after the connection is closed.
+ * Fails fast if a table is locked. It runs before the next statement after one has hung. An ordinary statement cannot
+ * fail fast: it waits for table locks before it can set its lock timeout, and its server process keeps waiting even
+ * after the connection is closed.
  */
 export const CHECK_TABLES = `DO $$ BEGIN
   SET LOCAL lock_timeout = 20;

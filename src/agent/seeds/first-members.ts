@@ -12,7 +12,10 @@ export interface FirstMembers {
   readonly through: string;
 }
 
-/** Without a setting the first agent of this machine: so two agents need no settings to find each other. */
+/**
+ * Returns the seeds from `join`. If neither `join` nor `alone` is set, it uses the oldest running agent on this
+ * machine, so that two local agents find each other without settings.
+ */
 export async function findFirstMembers({ join, alone }: Settings): Promise<FirstMembers> {
   if (join) return { seeds: join.filter((way) => !parseSource(way)), through: join.join(', ') };
   const [first] = alone ? [] : await findAgents();

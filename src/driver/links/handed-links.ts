@@ -99,7 +99,7 @@ export class HandedLinks {
     this.#flush();
   }
 
-  /** Closes all links, and those that are still handed over. */
+  /** Closes all links. A link that is handed over after this call is closed too. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTick?.();

@@ -8,7 +8,7 @@ import type { Combination } from './combine.ts';
  */
 export const ASKED = { program: 0, members: 1, message: 2 } as const;
 
-/** The data of a message that is a request: kind of combination u8 | limit u16 | about u8 | the request. */
+/** The data of a message that is a request: kind of combination u8 | limit u16 | requestKind u8 | the request. */
 export interface TreeRequest extends Combination {
   /** Of ASKED. */
   readonly requestKind: number;

@@ -86,9 +86,9 @@ export class Calls {
     return this.#last;
   }
 
-  /** `requestId` is the request in the Asker's form: subject u8 | timeout u32 | fields. */
-  #send(to: string, id: number, requestId: Uint8Array): boolean {
-    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), requestId.subarray(0, 1), requestId.subarray(5)]);
+  /** `request` is in the Asker's form: subject u8 | timeout u32 | fields. */
+  #send(to: string, id: number, request: Uint8Array): boolean {
+    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), request.subarray(0, 1), request.subarray(5)]);
     const member = this.#port.find(to);
     if (member) this.#port.send(member, body, { isReliable: body.length > PACKET_BYTES_MAX });
     return true;

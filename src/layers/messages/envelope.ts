@@ -8,10 +8,10 @@ import { ByteWriter } from '../byte-writer.ts';
  *
  *   kind u8 | id f64 | time f64 | length of `to` u16 | length of `from` u16 | to | from | data
  *
- *   data of a request  about u8 | the sender's timeout u32 LE, ms | the request
+ *   data of a request  requestKind u8 | the sender's timeout u32 LE, ms | the request
  *   data of an answer  outcome u8: 0 answer, 1 error, 2 takes no such requests | the answer, or a text that says why
  *
- * By `about`, a request is:
+ * By `requestKind`, a request is:
  *
  *   0  for the program
  *   1  keys: step u8 (0 accept, 1 encrypt with it, 2 forget all others) and a key; or 3 and the 8-byte fingerprint of a

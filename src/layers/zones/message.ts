@@ -7,9 +7,9 @@ import { ByteWriter } from '../byte-writer.ts';
  *
  *   request   0 | time u32 | digest u32 x 2 | heard u32 x n
  *   answer    1 | the same, with the time of the request
- *   state     2 | turn u32 | name of a zone
- *   ask       3                                  "How are the lines to the other zones?"
- *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
+ *   state     2 | linkEpoch u32 | name of a zone
+ *   ask       3                                  "How are the links to the other zones?"
+ *   links     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  *
  * A heartbeat's digest has two sums over all living members: of the ring position, the incarnation, and the bits 1 and
  * 5 of the capability flags. Zone names are hashed with FNV-1a. Of two states of a zone, the higher link epoch wins.

@@ -4,7 +4,7 @@ import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
-/** Deaths are repeated for so long, ms. */
+/** A catch-up resends at least the deaths that are younger than this, ms. */
 const RECENT_MS = 20_000;
 /** Deaths with shorter gaps between them belong to one failure, ms. */
 const GAP_MS = 2000;

@@ -153,7 +153,10 @@ export class Rumors {
   }
 }
 
-/** Includes the origin, so that members with equal seeds do not suppress each other's messages. */
+/**
+ * The key for detecting duplicates. It includes the origin, because members with the same PRNG seed generate the same
+ * ids.
+ */
 function keyOf(id: Uint8Array, origin: Uint8Array): string {
   return latin1(id) + latin1(origin);
 }

@@ -58,7 +58,7 @@ export class StateHash implements MessageHash {
   /** Fingerprint of the last hashed record or version. */
   low = 0;
   high = 0;
-  /** The key that is in #fingerprint and in `position`. */
+  /** The record key that ofKey() hashed last, so that ofRecord() need not hash it again. */
   #hashed: Uint8Array | undefined;
   /** Shows whether another map uses the same key, without revealing it, u32. */
   readonly keyId: number;
