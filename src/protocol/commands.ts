@@ -78,7 +78,8 @@ export class Commands {
     this.#hasLeft = true;
     markLeaving(kernels.table);
     if (!this.#parts.nameClaim.isOurs) {
-      // The others know another process under our name. A leave message would remove that process.
+      // The other members know a different process under our name. A leave message would remove that process, so send
+      // none.
       this.#done(request, true, 'the others do not know this node');
       return request;
     }
@@ -202,7 +203,7 @@ export class Commands {
     return request;
   }
 
-  /** A broadcast with a token was sent often enough, or a newer update has replaced it. */
+  /** Called when a broadcast with a token has been sent often enough, or a newer update has replaced it. */
   onFinished(token: number): void {
     const done = this.#awaited.get(token);
     this.#awaited.delete(token);

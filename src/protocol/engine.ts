@@ -129,15 +129,15 @@ export class GossipEngine {
     this.#parts.inbox.add(nowMs, from, bytes);
   }
 
-  /** @internal The same for a datagram whose label and encryption the socket has removed. */
+  /** @internal Like addPacket(), for a datagram whose label and encryption the socket has removed. */
   addOpenedPacket(nowMs: number, from: Address, bytes: Uint8Array, content: Uint8Array): void {
     this.#advance(nowMs);
     this.#parts.inbox.add(nowMs, from, bytes, content);
   }
 
   /**
-   * Handles the datagrams from addPacket(), and acts on those that a socket has finished itself. Returns false when
-   * there is nothing to poll afterwards.
+   * Handles the datagrams from addPacket(), and acts on those that the socket has already processed on the fast path.
+   * Returns false when there is nothing to poll afterwards.
    */
   handleInbox(nowMs: number): boolean {
     this.#advance(nowMs);
@@ -199,7 +199,10 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that time. */
+  /**
+   * Call this when `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that
+   * time.
+   */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
@@ -212,7 +215,7 @@ export class GossipEngine {
     this.#parts.watchTargets.onBlocked(nowMs, name);
   }
 
-  /** The system of this member has closed the watch connection, and has refused a new one. */
+  /** Reports that this member's operating system has closed the watch connection, and has refused a new one. */
   handleWatchRefused(nowMs: number, name: string): void {
     this.#advance(nowMs);
     const slot = this.#parts.members.find(bytesOf(name));
@@ -324,8 +327,8 @@ export class GossipEngine {
   }
 
   /**
-   * Announces that a failed member has left, so that members no longer try to reach it. Returns false when we do not
-   * know it as dead.
+   * Announces that a failed member has left, so that members no longer try to reach it. Returns false when its status
+   * is not `dead`.
    */
   giveUp(nowMs: number, name: string): boolean {
     this.#advance(nowMs);
@@ -371,7 +374,10 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
-  /** Other members wait for our timeouts up to this time. A driver of many engines handles those first. */
+  /**
+   * The time until which our timers are urgent, because other members wait for them. A driver of many engines serves
+   * such engines first.
+   */
   get urgentUntilMs(): number {
     return this.#parts.timers.urgentUntilMs;
   }
@@ -381,7 +387,10 @@ export class GossipEngine {
     return this.#parts.fast?.leaders.isLeader === true || this.#parts.scope.isRelay;
   }
 
-  /** The member to which the driver should keep a watch connection. The same object while that holds. */
+  /**
+   * The member to which the driver should keep a watch connection. The same object is returned until the target
+   * changes.
+   */
   get watchTarget(): WatchTarget | undefined {
     return this.#parts.watchTargets.current;
   }
@@ -420,9 +429,7 @@ export class GossipEngine {
     return counts;
   }
 
-  /**
-   * Computed from the names of all living members. Nodes that see the same members have the same checksum.
-   */
+  /** A checksum of the names of all living members. Nodes that see the same members have the same checksum. */
   get checksum(): number {
     return this.#parts.members.nameDigest;
   }
@@ -585,7 +592,7 @@ export class GossipEngine {
 
   #advance(nowMs: number): void {
     const { timers } = this.#parts;
-    // Make the text only when it is needed: this runs several times per packet.
+    // Build the error text only on failure, because this check runs several times per packet.
     if (nowMs < timers.nowMs) assert(false, `time never goes back: ${nowMs} after ${timers.nowMs}`);
     assert(this.#hasStarted, 'start() comes first');
     timers.nowMs = nowMs;

@@ -47,7 +47,7 @@ export interface InboxParts {
   readonly repair: RingRepair;
 }
 
-/** By datagram in the codec: its sender, and for a ping its bytes as they arrived. */
+/** For each datagram in the codec: its sender and, for a ping, its bytes as they arrived. */
 interface Arrivals {
   readonly froms: Address[];
   readonly pings: (Uint8Array | undefined)[];
@@ -55,7 +55,7 @@ interface Arrivals {
 
 const allArrivals = new WeakMap<PacketCodec, Arrivals>();
 
-/** Engines that share the codec share these too. */
+/** Returns the Arrivals of a codec. Engines that share the codec share them too. */
 function arrivalsOf(codec: PacketCodec): Arrivals {
   const arrivals = allArrivals.get(codec) ?? { froms: [], pings: [] };
   allArrivals.set(codec, arrivals);
@@ -76,7 +76,7 @@ export class Inbox {
   #tags: SenderTags | undefined;
   readonly #froms: Arrivals['froms'];
   readonly #pings: Arrivals['pings'];
-  /** Number of collected datagrams. Changing the length of an array is slow in V8. */
+  /** Number of collected datagrams. It is kept separately, because changing the length of an array is slow in V8. */
   #count = 0;
   #top = 0;
   /** True when something was applied before flush(), so the caller does not know yet that it has to poll. */
@@ -129,7 +129,8 @@ export class Inbox {
     const isFollowed = this.#parts.repair.readOffload(nowMs) || count > 0 || this.#hasApplied;
     this.#hasApplied = false;
     const { codec } = this.#context.kernels;
-    // The codec stops when it is full. This can happen with honest updates when many datagrams come at once.
+    // The codec stops when it is full, so repeat until it has read all datagrams. Even legitimate updates can fill it
+    // when many datagrams come at once.
     for (let first = 0; first < count; first = packetsRead(codec)) this.#apply(nowMs, first, codec.index(count, first));
     this.#count = 0;
     this.#top = 0;
@@ -137,8 +138,8 @@ export class Inbox {
   }
 
   /**
-   * Lets the table merge the datagrams from `packet` on, as the addon's socket does itself. Returns the first that
-   * needs the engine.
+   * Lets the table merge the datagrams from `packet` on, as the addon's socket does itself. Returns the index of the
+   * first datagram that needs the engine.
    */
   #fastMerge(nowMs: number, packet: number, end: number): number {
     const { codec, table } = this.#context.kernels;
@@ -238,8 +239,9 @@ export class Inbox {
   }
 
   /**
-   * A member accuses us, or another member, at an old incarnation. It has missed the refutation, and gossip does not
-   * repeat updates. Resend the refutation, or the accuser would soon declare the member dead. `incarnation` is ours.
+   * Handles an accusation of us, or of another member, at an old incarnation. The accuser has missed the refutation,
+   * and gossip does not repeat updates. Resend the refutation, or the accuser would soon declare the member dead.
+   * `incarnation` is ours.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;
@@ -264,7 +266,7 @@ export class Inbox {
     this.#context.rejectedFrom[Math.abs(code)] = from;
   }
 
-  /** `slot` is that of its sender, -1 = unknown. */
+  /** Handles a heartbeat. `slot` is the slot of its sender, -1 = unknown. */
   #onHeartbeat(nowMs: number, slot: number, record: RecordView, packet: number): void {
     const { codec } = this.#context.kernels;
     const { repair, ring } = this.#parts;

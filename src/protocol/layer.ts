@@ -13,12 +13,9 @@ export interface Layer {
    * `limits.takesStrangers` the sender may be unknown; then its name is ''.
    */
   receive?(nowMs: number, from: MemberRef, body: Uint8Array, isReliable: boolean): void;
-  /** Something happened to a member. Called at most once per member and turn. */
+  /** Called when a member has changed, at most once per member and turn. */
   memberChanged?(nowMs: number, member: MemberRef, change: MemberChange): void;
-  /**
-   * Something happened to one member or more. Called at most once per turn, so it costs little in a join
-   * burst.
-   */
+  /** Called when one or more members have changed, at most once per turn, so it costs little in a join burst. */
   membersChanged?(nowMs: number): void;
   /** The part of our acks for this layer, at most limits.ackBytes. */
   ackPayload?(nowMs: number): Uint8Array | undefined;
@@ -28,8 +25,8 @@ export interface Layer {
    */
   plainAckPayload?(to: MemberRef): Uint8Array | undefined;
   /**
-   * A member answered a probe. `payload` is what its ack contained for this layer; it may be empty. With
-   * `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
+   * Called when a member has answered a probe. `payload` is what its ack contained for this layer; it may be empty.
+   * With `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
    */
   acked?(nowMs: number, member: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void;
   /** While nothing happens, the fast profile skips most probes. Return true to have this member probed. */
@@ -46,20 +43,20 @@ export interface Layer {
    * this method.
    */
   wrap?(nowMs: number, to: MemberRef, payload: Uint8Array): Uint8Array;
-  /** A message from wrap() was written to a stream. Calling `done` reports success to the program. */
+  /** Called when a message from wrap() was written to a stream. Calling `done` reports success to the program. */
   written?(nowMs: number, to: MemberRef, done: () => void): void;
   /**
-   * This member has got a broadcast for the first time, or sends one itself. `id` has eight characters, one
-   * for each byte. The layer must not change the payload.
+   * Called when this member receives a broadcast for the first time, or sends one itself. `id` has eight characters,
+   * one for each byte. The layer must not change the payload.
    */
   broadcastArrived?(nowMs: number, id: string, origin: string, payload: Uint8Array): void;
   /**
-   * A command of the program. Call `answer` once, now or later. An Error as answer makes the command fail.
+   * Handles a command from the program. Call `answer` once, now or later. An Error as answer makes the command fail.
    */
   command?(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void;
   /**
-   * @internal A member's heartbeats have another checksum than setChecksum() was given. Without a `member`: ours has
-   * changed, and our ring neighbour has none with this id.
+   * @internal Called when a member's heartbeats carry a different checksum from the one given to setChecksum().
+   * `member` is undefined when our checksum has changed and our ring neighbour has none with this id.
    */
   checksumDiffers?(id: number, member: MemberRef | undefined): void;
   /** When to call tick(); undefined = never. Read after each call into the layer. */
@@ -142,7 +139,9 @@ export interface SendOptions {
    * be lost.
    */
   readonly isReliable?: boolean | undefined;
-  /** Compression would not make it shorter, so a stream carries it as it is. Default false. */
+  /**
+   * True when compression would not make the message shorter, so that a stream carries it uncompressed. Default false.
+   */
   readonly isDense?: boolean | undefined;
   /** @internal For a reliable message: the rest of its body, which is not copied. Do not change it afterwards. */
   readonly tail?: Uint8Array | undefined;
@@ -265,11 +264,15 @@ export interface LayerPort {
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Sends `firstHop` to the slice leaders, who pass it on by calling this without one. `secondHop` goes to
-   * the members of our slice that have maps, unless we send a first hop and do not lead.
+   * @internal Sends `firstHop` to the slice leaders, who pass it on by calling this without a `firstHop`. `secondHop`
+   * goes to the members of our slice that have maps. It is not sent when we pass a `firstHop` and are not the slice's
+   * leader.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
-  /** @internal Has ring neighbours compare the checksum of some state; undefined ends that. Both numbers are u32. */
+  /**
+   * @internal Sets the checksum of some state, which ring neighbours then compare. undefined removes it. Both numbers
+   * are u32.
+   */
   setChecksum(id: number, checksum: number | undefined): void;
   /** Up to `count` random living members with this layer, without ourselves. */
   sample(count: number): MemberRef[];
@@ -277,7 +280,7 @@ export interface LayerPort {
   members(): MemberRef[];
   /** The member with this name, if it is alive or suspected. */
   find(name: string): MemberRef | undefined;
-  /** True when we know the member with this name as dead or left. */
+  /** True when the member with this name has the status `dead` or `left`. */
   isGone(name: string): boolean;
   /** True when a member has this layer. */
   has(member: MemberRef): boolean;
@@ -288,7 +291,10 @@ export interface LayerPort {
    * `id` has eight characters, one for each byte.
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
-  /** @internal The same for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is passed on whole. */
+  /**
+   * @internal Like deliverBroadcast(), for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is
+   * passed on whole.
+   */
   deliverBatch?(id: string, origin: string, batch: Uint8Array): boolean;
   /** @internal True when the member reads batches. */
   readsBatches?(member: MemberRef): boolean;

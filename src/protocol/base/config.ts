@@ -99,7 +99,10 @@ export interface EngineConfig extends TuningValues {
   readonly pingPayload: (() => Uint8Array) | undefined;
   /** Protocols that run over the cluster in addition to membership. They need `extensions`. Default none. */
   readonly layers: readonly LayerSetup[];
-  /** Without it round trips are measured in whole ms, and the time that layers use is not checked. */
+  /**
+   * Measures times in microseconds. Without it, round trips are measured in whole ms, and the time that layers use is
+   * not checked.
+   */
   readonly stopwatch: Stopwatch | undefined;
   /**
    * True when this process runs many members, as in a load test. They then do not announce the pauses of the process,
@@ -164,7 +167,7 @@ const COMMON = {
 const preset =
   (profile: ProfileName) =>
   (options: EngineOptions): EngineConfig =>
-    // Several times faster than spreading, and a simulation makes thousands of engines.
+    // Object.assign() is several times faster than spreading, and a simulation creates thousands of engines.
     Object.assign({}, COMMON, tuningOf(profile), options);
 
 export const lan = preset('lan');
@@ -191,7 +194,7 @@ const INTEGERS = {
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {
-    // Each packet of an idle cluster needs these. So they come first, next to each other in memory.
+    // An idle cluster reads these fields for every packet, so they come first, next to each other in memory.
     udpBufferBytes: config.udpBufferBytes,
     probeIntervalMs: config.probeIntervalMs,
     probeTimeoutMs: config.probeTimeoutMs,

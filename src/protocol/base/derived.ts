@@ -7,8 +7,8 @@ import { codersOf } from '../../wire/stream-job.ts';
 import type { EngineConfig } from './config.ts';
 
 /**
- * Members with the same configured seed must not act at the same moments. So this mixes the name into the
- * seed (FNV-1a).
+ * Mixes the member's name into the PRNG seed (FNV-1a), so that members with the same configured seed do not act at the
+ * same moments.
  */
 export function mixedSeed(rngSeed: number, name: string): number {
   let hash = 0x811c9dc5 ^ rngSeed;
@@ -16,7 +16,7 @@ export function mixedSeed(rngSeed: number, name: string): number {
   return hash >>> 0;
 }
 
-/** The settings that the outer layers of messages need. */
+/** The settings for sealing a message: compression, CRC, encryption and label. */
 export function sealOptionsOf(config: EngineConfig, { codec }: EngineKernels): SealOptions {
   return {
     keyring: config.keyring,

@@ -4,7 +4,7 @@
  */
 export class Few<T> {
   #first: T | undefined;
-  /** Only filled when there are several. */
+  /** The entries after the first. It is filled only when the list has several entries. */
   #others: T[] | undefined;
 
   get size(): number {

@@ -18,17 +18,17 @@ export function ceilLog2(n: number): number {
   return exponent;
 }
 
-/** How often a member sends one update in a table of n entries (protocol §10.3). */
+/** How many times a member sends one update in a table of n entries (protocol §10.3). */
 export function retransmitLimit(mult: number, n: number): number {
   return mult * ceilLog10(n + 1);
 }
 
 /**
- * How often a member sends one update, membership or user broadcast, in a table of n entries. This is
- * memberlist's number, or more if an epidemic could otherwise miss somebody: with ln n + c transmits by each
- * of n members, all are reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c =
- * 7 one member in a thousand is missed, without packet loss. From about a hundred members on, the two numbers
- * agree (lan). Below, memberlist leaves the rest to the next push/pull, which may come half a minute later.
+ * How many times a member sends one update, membership or user broadcast, in a table of n entries. This is memberlist's
+ * number, or more if an epidemic could otherwise miss somebody: with ln n + c transmits by each of n members, all are
+ * reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c = 7 one member in a thousand is
+ * missed, without packet loss. From about a hundred members on, the two numbers agree (lan). Below, memberlist leaves
+ * the rest to the next push/pull, which may come half a minute later.
  */
 export function transmitLimit(mult: number, n: number): number {
   return Math.max(retransmitLimit(mult, n), Math.ceil(Math.log(Math.max(1, n)) + 7));

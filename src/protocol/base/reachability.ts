@@ -3,13 +3,15 @@ import type { Timers } from './timers.ts';
 import type { GossipEvent, ReachabilityState } from './types.ts';
 
 /**
- * Probes in a row that only TCP answered before we conclude that UDP is blocked. Packet loss causes single
- * ones.
+ * The number of consecutive probes answered only over TCP after which we conclude that UDP is blocked. Isolated cases
+ * are caused by packet loss.
  */
 const STREAM_ACKS = 5;
-/** A reachable member is probed at least once in this many protocol periods, except in one case of 3,000. */
+/** A reachable member is probed at least once in this many protocol periods, except in about 1 of 3,000 cases. */
 const UNPROBED_PERIODS = 8;
-/** The lower bound of that window, ms. Other members may have longer protocol periods than ours. */
+/**
+ * The minimum length of the window of UNPROBED_PERIODS, ms. Other members may have longer protocol periods than ours.
+ */
 const UNPROBED_MS_MIN = 8000;
 
 /**

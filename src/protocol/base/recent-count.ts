@@ -1,8 +1,8 @@
 /** The window in which events are counted, ms. */
 export const COUNTED_MS = 2000;
-/** More than one member in this many is a large share of the cluster. */
+/** A count is a large share of the cluster when it exceeds 1 / FEW_SHARE of the members. */
 export const FEW_SHARE = 20;
-/** Fewer joins in the window are no burst, however small the cluster is. */
+/** The minimum number of joins in the window that counts as a join burst, however small the cluster is. */
 export const BURST_JOINS_MIN = 32;
 
 /** Counts events in about the last COUNTED_MS. */

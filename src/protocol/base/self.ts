@@ -14,13 +14,13 @@ export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
 }
 
-/** The ability bits that such a member announces together with its layer bits. */
+/** The ability bits that a member with this configuration announces together with its layer bits. */
 export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineConfig): number {
   const ring = ringIntervalMs > 0 ? WATCH_BIT | (urgentNews ? REPAIR_BIT : 0) : 0;
   return ring | (startedMs === 0 ? 0 : START_BIT);
 }
 
-/** Pause level in a member's capability flags, 0 to 3: how long its process is paused at times. */
+/** Pause level in a member's capability flags, 0 to 3: a measure of the length of its process's occasional pauses. */
 export function pauseLevelOf(ext: number): number {
   return (ext & PAUSE_BITS) >>> EXT.pauseShift;
 }
@@ -86,7 +86,7 @@ export class Self {
     return (this.ext & EXT.state) !== 0;
   }
 
-  /** How long this process is paused at times, 0 to 3 (protocol §24.7). */
+  /** Our pause level, 0 to 3: a measure of the length of this process's occasional pauses (protocol §24.7). */
   get pauseLevel(): number {
     return pauseLevelOf(this.ext);
   }

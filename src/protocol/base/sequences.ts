@@ -34,7 +34,7 @@ export class Sequences {
 
   /** Returns an unused number. From now on `waiting` gets its answers. */
   allocate(waiting: Waiting): number {
-    // 0 is Heartbeat, a ping without an answer.
+    // Skip 0, which is reserved for heartbeats (pings that get no answer).
     do this.#last = (this.#last + 1) | 0;
     while (this.#last === 0 || this.get(this.#last) !== undefined);
     if (this.#latest !== undefined) {

@@ -3,7 +3,7 @@ import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
 
 /** Names of REJECT, by code. */
 export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);
-/** Another reason, which is not a REJECT code because the codec does not look at addresses. */
+/** One more reason for a rejection. It is not a REJECT code, because the codec does not look at addresses. */
 const NOT_MEMBER = 'notMember';
 
 /** Upper bounds of the buckets of the round-trip histogram. One more bucket counts all longer round trips. */
@@ -63,7 +63,8 @@ export interface EngineStats {
   /** Probes without an answer that were blamed on this node itself (protocol §24.2). */
   probesDoubted: number;
   /**
-   * Protocol periods in which most unverified members did not answer, which suggests that members are being spoofed.
+   * Protocol periods in which most unverified members did not answer, which suggests that somebody announces fake
+   * members.
    */
   waryPeriods: number;
   /** Periodic work that was skipped because timers were late. */
@@ -83,7 +84,10 @@ export interface EngineStats {
   relaysRefused: number;
   /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
-  /** Requests without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO). */
+  /**
+   * Requests that we did not answer, because the datagram that carried them had reached its limit of answers
+   * (ANSWERS_MAX, ANSWER_RATIO).
+   */
   answersRefused: number;
   /**
    * Updates that were not passed on to other zones, because there were too many. Those zones get them through a state
@@ -98,14 +102,14 @@ export interface EngineStats {
   accusationsRefused: number;
   /** Acks and nacks with a sequence number for which nobody waits. */
   acksUnknown: number;
-  /** Pings with another name: the sender has an old address. */
+  /** Pings that were addressed to another member's name, which means that the sender has an outdated address. */
   pingsForOthers: number;
 
   /** Suspicion timers started, after this node's own probe or another member's accusation. */
   suspicionsStarted: number;
   /** Confirmations of a running suspicion by a further accuser. */
   suspicionsConfirmed: number;
-  /** Suspicions that ended with a dead declaration of this node. */
+  /** Suspicions that expired, so that this node declared the member dead. */
   suspicionsExpired: number;
   /** Accusations against this node that it refuted with a higher incarnation. */
   refutations: number;
@@ -127,7 +131,7 @@ export interface EngineStats {
   refusedByAliveFilter: number;
   /** Packets, streams and members from outside `allowedCidrs`. */
   refusedByCidr: number;
-  /** Membership updates beyond membersMax. */
+  /** Membership updates that were refused because the table already held `membersMax` members. */
   refusedByMembersMax: number;
   /** Newcomers that only an unknown sender had announced, and that did not answer. */
   newcomersRefused: number;
@@ -205,7 +209,7 @@ export interface EngineStats {
   syncBytesReceived: number;
   /** Streams that were dropped: malformed, over a limit, or from a sender that is not allowed. */
   streamsRejected: number;
-  /** Replies to a stream exchange that does not exist. */
+  /** Replies that arrived for an unknown stream exchange. */
   streamRepliesUnknown: number;
 }
 

@@ -1,6 +1,6 @@
 import { assert } from '../../util/assert.ts';
 
-/** The meaning of a timer. */
+/** The kinds of timers. */
 export const TIMER = {
   /** Start of the next protocol period. */
   probeTick: 0,
@@ -19,7 +19,7 @@ export const TIMER = {
   addressPing: 8,
   /** The driver has not reported on a stream exchange in time. */
   streamEnd: 9,
-  /** An exchange of state before the next regular one, after a join. */
+  /** An extra state exchange after a join, ahead of the next regular exchange. */
   earlyExchange: 10,
   /** The next turn of merging a large state. */
   mergeTurn: 11,
@@ -48,7 +48,7 @@ export const TIMER = {
   zoneUpdates: 24,
   /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
   addressValidation: 25,
-  /** Send others the list of a join burst. */
+  /** Send the list of the members that joined in a join burst. */
   joinList: 26,
   /** The next step of the check of an accusation; `subject` is the id of the check. */
   accusationCheck: 27,
@@ -57,7 +57,7 @@ export const TIMER = {
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
-/** One bit for each kind of timer that other members wait for. */
+/** A bit mask of the timer kinds that are urgent, because other members wait for what they trigger. */
 const URGENT_KINDS = [
   TIMER.indirectNack,
   TIMER.mergeTurn,
@@ -85,7 +85,7 @@ export const LONG_AGO_MS = -(2 ** 30);
 
 /** The offsets of a timer's fields within its row in #rows. */
 const DUE = 0;
-/** 0 at a free place. Then DUE is the next free place plus 1, 0 = none. */
+/** The timer's token, or 0 in a free row. In a free row, DUE holds the next free place plus 1 (0 = none). */
 const TOKEN = 1;
 /** CANCELLED, or the timer's TimerKind. */
 const KIND = 2;
@@ -122,7 +122,7 @@ export class Timers {
   #made = 0;
   /** Time of the current call into the engine, for code that gets no `nowMs`. */
   nowMs = LONG_AGO_MS;
-  /** No timer that other members wait for is due after this time. */
+  /** The latest due time of any urgent timer, that is, of a timer that other members wait for. */
   urgentUntilMs = LONG_AGO_MS;
 
   /** Number of waiting timers. */
@@ -162,7 +162,7 @@ export class Timers {
   /** Cancels a timer. Does nothing when it has fired already, or for token 0. */
   cancel(token: number): void {
     const rows = this.#rows;
-    // The remainder, without a slow division of doubles.
+    // Computes token % PLACES_MAX without the slow modulo operation on doubles.
     const at = (token - Math.floor(token / PLACES_MAX) * PLACES_MAX) * STRIDE;
     if (token === 0 || rows[at + TOKEN] !== token || rows[at + KIND] === CANCELLED) return;
     rows[at + KIND] = CANCELLED;

@@ -1,6 +1,6 @@
 /**
- * Smallest udpBufferBytes: enough for one alive message with the longest name and metadata, and its outer
- * layers.
+ * Smallest udpBufferBytes: enough for one alive message with the longest name and metadata, plus the bytes that sealing
+ * adds.
  */
 export const UDP_BUFFER_BYTES_MIN = 1400;
 /** Largest UDP payload over IPv4. */
@@ -23,13 +23,13 @@ export const TUNING = {
    */
   probeIntervalMs: { default: 1000, min: 0, max: 3_600_000 },
   /**
-   * Wait for an answer before other members are asked to probe too. About the 99th percentile of round trips.
-   * Must be below `probeIntervalMs`.
+   * How long to wait for an answer before other members are asked to probe too. About the 99th percentile of round
+   * trips. Must be below `probeIntervalMs`.
    */
   probeTimeoutMs: { default: 500, min: 1, max: 3_600_000 },
   /**
-   * Members that are asked to probe when no answer came. With 3, a packet loss of 5 % causes a false
-   * accusation in one of a thousand probes.
+   * Number of members that are asked for an indirect probe when no answer came. With 3, a packet loss of 5 % causes a
+   * false accusation in one of a thousand probes.
    */
   indirectChecks: { default: 3, min: 0, max: 64 },
   /** Do not fall back to a TCP ping when UDP gets no answer. */
@@ -88,9 +88,7 @@ export const TUNING = {
    * take part in the fast profile. Needs `extensions`.
    */
   ringIntervalMs: { default: 0, min: 0, max: 3_600_000 },
-  /**
-   * Shortest wait for a neighbour's answer before other members are asked. Longer when round trips are long.
-   */
+  /** The shortest wait for a neighbour's answer before other members are asked. Longer when round trips are long. */
   ringTimeoutMs: { default: 60, min: 1, max: 3_600_000 },
   /** Time for a suspected member of the fast profile to answer, whatever the size of the cluster. */
   fastSuspicionMs: { default: 350, min: 1, max: 3_600_000 },
@@ -157,7 +155,8 @@ export const DEFAULT_PROFILE: ProfileName = 'fast';
 export const PROFILE_NAMES = Object.keys(PRESETS) as readonly ProfileName[];
 
 /**
- * Values that decide how soon SWIM declares a member dead. The ring of the fast profile would overrule them.
+ * The tuning values that decide how soon SWIM declares a member dead. In the fast profile the ring would detect the
+ * failure first, so they would have no effect.
  */
 const DETECTION: readonly TuningName[] = [
   'probeIntervalMs',

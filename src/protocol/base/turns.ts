@@ -4,8 +4,8 @@ import type { StreamAnswer } from './types.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Runs `work` for one turn, or to its end when the driver may not defer. `advance` is called with the time of
- * each later turn. After a pause the content of shared kernels may have changed, and the current time is
+ * Runs `work` for one turn, or to its end when the driver may not defer. `advance` is called with the time of each
+ * later turn. After `work` has yielded, the content of shared kernels may have changed, and the current time is
  * Timers.nowMs.
  */
 export function answerOf(

@@ -10,21 +10,29 @@ export interface MemberInfo {
   readonly meta: Uint8Array;
   readonly incarnation: number;
   readonly status: Status;
-  /** It is dead, and the end of its process was observed. */
+  /** True when the member is dead and the end of its process was observed. */
   readonly crashed?: boolean;
-  /** @internal It is dead, and its accuser reached a majority of the cluster meanwhile. */
+  /**
+   * @internal True when the member is dead, and its accuser could reach a majority of the cluster during the suspicion.
+   */
   readonly isConfirmed?: boolean;
-  /** Its process answers, but its application thread is blocked. Only hearsay members can announce this. */
+  /**
+   * True when the member's process answers, but its application thread is blocked. Only hearsay members can announce
+   * this.
+   */
   readonly stalled: boolean;
   /** The member announced hearsay's extensions. */
   readonly extended: boolean;
   /** The member has opened a replicated map. */
   readonly replicates: boolean;
-  /** It reads packed messages of replicated maps. */
+  /** True when the member can read packed messages of replicated maps. */
   readonly unpacks: boolean;
-  /** @internal It needs each change only once, because its ring neighbours repair what it misses. */
+  /**
+   * @internal True when the member needs to be sent each change only once, because its ring neighbours repair what it
+   * misses.
+   */
   readonly isRepaired?: boolean;
-  /** @internal It announces which maps it has open. */
+  /** @internal True when the member announces which maps it has open. */
   readonly announcesMaps?: boolean;
   /** Protocol min, max, current; delegate min, max, current. */
   readonly vsn: readonly number[];
@@ -39,7 +47,7 @@ export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
   | MemberEvent
-  /** Stands for the next `count` events in `config.memberLog`, which have one type. */
+  /** Stands for the next `count` events in `config.memberLog`, which all have the same type. */
   | { readonly type: 'logged'; readonly count: number }
   | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
   | {
@@ -87,8 +95,9 @@ export interface Transmit {
 }
 
 /**
- * Our state for an exchange, for a join, or for a member of a join burst ('crowd'), which gets it without the
- * other joiners. A driver that may defer gets it in turns from GossipEngine.draftState().
+ * Which version of our state to send: for an exchange, for a join, or for a member of a join burst ('crowd'), which
+ * gets the state without the other joiners. A driver that may defer work builds it over several turns with
+ * GossipEngine.draftState().
  */
 export type WantedState = 'exchange' | 'join' | 'crowd';
 
@@ -107,13 +116,15 @@ export interface StreamRequest {
    */
   readonly bytes: Uint8Array;
   /**
-   * For a driver that may defer, instead of `bytes` (which are then empty): run this job, pass its result to
-   * sealStream(), and write what that returns.
+   * Replaces `bytes` (which are then empty) for a driver that may defer work. The driver runs this job, passes its
+   * result to sealStream(), and writes what that returns.
    */
   readonly pack?: PackJob | undefined;
-  /** For a driver that may defer, instead of both: write our whole state. */
+  /** Replaces both `bytes` and `pack` for a driver that may defer work. The driver writes our whole state. */
   readonly state?: WantedState | undefined;
-  /** For a driver that may defer: take these steps in separate turns. Then `bytes` need less time. */
+  /**
+   * Preparatory steps that a driver that may defer work runs in separate turns. Reading `bytes` then takes less time.
+   */
   readonly preparation?: Iterator<undefined> | undefined;
   /** @internal Set when a link to this member may carry the message instead. */
   readonly link?: LinkMessage | undefined;
@@ -121,7 +132,10 @@ export interface StreamRequest {
   readonly deadlineMs: number;
 }
 
-/** @internal The message of a layer, for a link. The member's engine passes the frame to handleLayerFrame(). */
+/**
+ * @internal A layer's message in the form in which a link carries it. The receiver's engine passes the frame to
+ * handleLayerFrame().
+ */
 export interface LinkMessage {
   readonly member: string;
   frame(): Uint8Array;
@@ -146,7 +160,7 @@ export interface WatchTarget {
  */
 export interface StreamAnswer {
   readonly bytes: Uint8Array;
-  /** The same as in a StreamRequest. */
+  /** The state to write, as in StreamRequest.state. */
   readonly state?: WantedState | undefined;
   /**
    * For a driver that may defer: the answer is not ready, so call this in a later turn. It returns the

@@ -9,14 +9,20 @@ import { allowanceMs, policyOf, SWIM } from './policies.ts';
 import { isLateOnRing } from './timing.ts';
 import { CHECK, type EventOf } from './transitions.ts';
 
-/** The maximum number of concurrent checks. Packets to addresses without a host fill the socket's send buffer. */
+/**
+ * The maximum number of concurrent checks. It is limited because packets to addresses at which no host answers fill the
+ * socket's send buffer.
+ */
 export const ACCUSATION_CHECKS_MAX = 64;
-/** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
+/**
+ * The maximum number of accusations that wait for their check. Further ones are dropped, and come again with a state
+ * exchange.
+ */
 export const ACCUSATIONS_MAX = 16_384;
 const ROUNDS = 3;
 const PINGS_PER_ROUND = 3;
 
-/** 'credible' is a dead message from a living member. */
+/** The kind of an accusation. 'credible' is a dead message that a living member has sent. */
 export type AccusationKind = 'suspect' | 'dead' | 'credible';
 
 interface Check {
@@ -28,9 +34,9 @@ interface Check {
 }
 
 /**
- * Pings accused members, together with the accusation so that they refute it (protocol §12.4). Accusations
- * that came together are checked by sample, so a mass failure costs a few pings per packet. Once one of them
- * has proved wrong, each of the others gets its own check.
+ * Pings accused members. The ping carries the accusation, so that they can refute it (protocol §12.4). Accusations that
+ * came together are checked by sample, so a mass failure costs a few pings per packet. Once one of them has proved
+ * wrong, each of the others gets its own check.
  */
 export class AccusationChecks {
   /** When an accused member last failed to answer us, and when an accusation last proved wrong. */
@@ -63,7 +69,7 @@ export class AccusationChecks {
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
     const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
-    // In a mass failure, a dead declaration is checked at each hop. Its accuser has already allowed for announced
+    // In a mass failure, a dead declaration is checked at each hop. The accuser has already allowed for announced
     // pauses, so the check does not wait for them again.
     return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
@@ -104,8 +110,8 @@ export class AccusationChecks {
   onTimer(nowMs: number, id: number, lateMs: number): void {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
-    // An indirect ack or a refutation proves as much as an ack. A refutation may also come from a member outside the
-    // sample.
+    // An indirect ack or a refutation disproves the accusation just as a direct ack does. A refutation may also come
+    // from an accused member outside the sample.
     const hasIndirectAck = check.poll?.ackedBy !== undefined;
     const refuted = check.accusations.find(
       ({ slot, incarnation }) => hasIndirectAck || members.incarnation(slot) > incarnation,
@@ -114,7 +120,7 @@ export class AccusationChecks {
       this.#onAck(nowMs, id, refuted);
       return;
     }
-    // After a late timer, acks may still be unread, or their senders may be as busy as we are.
+    // If our timer was late, acks may still be unread, or their senders may be as busy as we are.
     const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
     if (check.round < ROUNDS || isLate || check.poll?.indirectAckMs) {
       this.#nextRound(nowMs, id, check, lateMs);
@@ -169,7 +175,7 @@ export class AccusationChecks {
       pings.push(ping);
       ping.sendAlone('suspect', accusation.incarnation);
     }
-    // Most wrong accusations have ended before the second round.
+    // Poll only from the second round on, because most wrong accusations are disproved before it.
     if (check.round > 1) check.poll?.send();
     const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
     const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, config.probeTimeoutMs);

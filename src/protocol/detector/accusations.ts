@@ -17,9 +17,9 @@ const record = new RecordView();
 const message = new Uint8Array(UPDATE_BYTES_MAX);
 
 /**
- * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was
- * cut off is wrong about everybody, and need not know it. So a dead declaration counts at once only if its
- * accuser reached a majority meanwhile. Any other waits until we have failed to reach the accused ourselves.
+ * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was cut off is
+ * wrong about everybody, and may not know that. So a dead declaration counts at once only if its accuser could reach a
+ * majority during the suspicion. Any other declaration waits until we have failed to reach the accused ourselves.
  */
 export class Accusations implements AccusationScreen {
   readonly #context: Context;
@@ -46,8 +46,8 @@ export class Accusations implements AccusationScreen {
       const slot = this.#accused();
       if (slot < 0) continue;
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {
-        // A leave is no accusation. One from an unknown address may be forged, so we notify the member, which can then
-        // refute it.
+        // A leave is not an accusation. But a leave from an unknown address may be forged, so we notify the member,
+        // which can then refute it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
       } else if (this.#needsCheck(slot, isFromMember)) {
         const claim = kind === MESSAGE.suspect ? 'suspect' : isFromMember ? 'credible' : 'dead';
@@ -67,7 +67,8 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // A dead state is checked even while we suspect the member: our suspicion is long if it looked spoofed.
+        // Check a dead state even while we already suspect the member, because our suspicion lasts long if the member
+        // looked spoofed.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
@@ -82,8 +83,8 @@ export class Accusations implements AccusationScreen {
   }
 
   /**
-   * True when nobody reaches this member. It then does not refute, because it would be declared dead again at once. It
-   * refutes when a packet arrives.
+   * True when no other member reaches this node. It then does not refute accusations, because it would be declared dead
+   * again at once. It refutes them as soon as a packet arrives.
    */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;
@@ -113,7 +114,7 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
-      // We have won our own poll, so our confirmed declaration follows, which nobody will have to check.
+      // We have won our own majority poll, so we will soon send a confirmed declaration, which nobody has to check.
       if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };

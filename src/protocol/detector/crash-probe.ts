@@ -50,11 +50,11 @@ export class CrashProbe extends Ping<ProbeParts> {
     const { slot, incarnation } = this;
     const isOver = nowMs >= this.endMs;
     const stepMs = crashStepMs(context.config, context.farthest.allowanceMs(slot), PINGS);
-    // After a late timer the ack may be unread.
+    // If our timer was late, an ack may have arrived that we have not read yet.
     const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
     if (!this.isCurrent(STATUS.suspect)) this.end('outdated');
     else if (isOver && !hasCrashed) this.end('timeout');
-    // It is worth waiting for the poll: without a majority, every member would check the declaration.
+    // Wait for the majority poll, because without a majority every member would have to check the declaration.
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
       this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);

@@ -12,7 +12,7 @@ import { followsLoss, heartbeatGraceMs } from './timing.ts';
 /** This many punctual heartbeats are enough to erase any earlier lateness from the estimate. */
 const ON_TIME_MAX = 32;
 
-/** A member in the table. The slot may be used again for another one. */
+/** Identifies a ring neighbour by slot and generation, because the slot may be reused for another member. */
 export interface Neighbour {
   readonly slot: number;
   readonly generation: number;
@@ -32,7 +32,7 @@ export class Heartbeats {
   #own: (Neighbour & { readonly ext: number }) | undefined;
   /** A hash of the digests in our heartbeat, to detect when they change. */
   #ownDigest = 0;
-  /** True after the offload has listened to the present successor. */
+  /** True once the offload has been set to receive the heartbeats of the current successor. */
   #isTaken = false;
   /** True while the offload waits longer than usual. */
   #isLenient = false;
@@ -124,7 +124,7 @@ export class Heartbeats {
     return this.#isTaken && this.offload?.isListening === true;
   }
 
-  /** Accounts for what the offload has sent and taken since the last call. */
+  /** Accounts for what the offload has sent and received since the last call. */
   count(): void {
     if (this.offload === undefined) return;
     const { awareness, reachability, stats } = this.#context;
@@ -145,7 +145,7 @@ export class Heartbeats {
     awareness.apply(-newTaken);
     reachability.onPinged();
     if (!this.#isLenient) return;
-    // The offload takes only heartbeats that are on time.
+    // The offload consumes only punctual heartbeats, so each counts as a lateness of 0.
     for (let i = 0; i < Math.min(newTaken, ON_TIME_MAX); i++) this.#lateness.add(0);
     this.offload.setTimeoutMs(this.#nextTimeoutMs());
   }

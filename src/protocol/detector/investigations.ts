@@ -8,7 +8,7 @@ export interface RunningSuspicion {
   readonly slot: number;
   readonly suspicion: Suspicion;
   stage: StageOf<typeof SUSPICION>;
-  /** Only our own suspicions on the ring have one. */
+  /** The majority poll. Only our own suspicions of members on the ring have a poll. */
   poll: MajorityPoll | undefined;
 }
 
@@ -23,14 +23,15 @@ export interface Accusation {
    * wrong.
    */
   isCredible: boolean;
-  /** undefined when the accused only has to be notified. */
+  /** Called when the accused does not answer. undefined when the accused only has to be notified. */
   onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
 }
 
 /**
- * What this member is doing about another one that may have failed. Each procedure owns its pings, its poll and its
- * timers. They overlap, because evidence comes from independent sources and the first conclusive one decides: a
- * connection may be refused during a ring probe, and another member's declaration may arrive during our suspicion.
+ * The procedures that this node runs to investigate one member that may have failed. Each procedure owns its pings, its
+ * poll and its timers. They overlap, because evidence comes from independent sources and the first conclusive one
+ * decides: a connection may be refused during a ring probe, and another member's declaration may arrive during our
+ * suspicion.
  */
 interface Procedures {
   ringProbe: { readonly slot: number; readonly stage: StageOf<typeof RING_PROBE>; readonly isSkipped: boolean };
@@ -54,7 +55,7 @@ export class Investigations {
     return this.#bySlot.get(slot)?.[kind] as Procedures[K] | undefined;
   }
 
-  /** In the order of their slots. */
+  /** Returns all running procedures of this kind, in the order of their slots. */
   all<K extends Kind>(kind: K): Procedures[K][] {
     const found = [...this.#bySlot.keys()].flatMap((slot) => this.get(kind, slot) ?? []) as Procedures[K][];
     return found.sort((a, b) => a.slot - b.slot);
@@ -68,7 +69,7 @@ export class Investigations {
     this.#counts[kind]++;
   }
 
-  /** Does nothing when another procedure has taken its place. */
+  /** Removes a procedure. Does nothing when another procedure has already replaced it. */
   remove<K extends Kind>(kind: K, procedure: Procedures[K]): void {
     const record = this.#bySlot.get(procedure.slot);
     if (record?.[kind] !== procedure) return;

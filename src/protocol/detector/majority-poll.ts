@@ -7,11 +7,14 @@ import { indirectAckMs, isInFlight, SIZE_KEPT_MS, voteLateMs } from './timing.ts
 import { POLL, type StageOf } from './transitions.ts';
 
 /**
- * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
- * member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
+ * A large cluster is polled by sample. The poll is won when the polled members that answer outnumber those that do not
+ * by this many. A member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
  */
 const LEAD = 16;
-/** Each attempt adds as many probers as are missing for the LEAD, plus some spares, up to this total. */
+/**
+ * The maximum number of probers in a poll. Each attempt adds as many probers as are still needed to reach LEAD, plus
+ * some spares.
+ */
 const POLLED_MAX = 64;
 const SPARE_PROBERS = 6;
 const ATTEMPTS = 3;
@@ -62,7 +65,7 @@ export class MajorityPolls {
  * because a partition heals link by link. After a confirmed crash, it is enough that the probers answer us.
  */
 export class MajorityPoll {
-  /** A prober that has heard the accused, so that the poll fails. */
+  /** A prober that has received an ack from the accused. If there is one, the poll fails. */
   ackedBy: number | undefined;
   #stage: StageOf<typeof POLL> = 'open';
   readonly #port: PingPort;
@@ -72,7 +75,7 @@ export class MajorityPoll {
   readonly #half: number;
   /** Scales the sample so that failed members count in it, in proportion, as members that do not answer. */
   readonly #weight: number;
-  /** In the order of the probers. */
+  /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
   readonly #isThorough: boolean;
@@ -150,7 +153,7 @@ export class MajorityPoll {
     }
   }
 
-  /** Sends the status of the accused to those who have answered. */
+  /** Sends the status of the accused to the probers that have answered. */
   announce(): void {
     const answered = this.#probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
     const batch = new UpdateBatch();

@@ -17,7 +17,7 @@ export interface ProbeParts extends PingPort {
   readonly suspicions: Suspicions;
 }
 
-/** Learns from the ack of a probe. An indirect ack has no capability flags. */
+/** Records what the ack of a probe tells us. An indirect ack carries no capability flags. */
 export function noteAck(nowMs: number, { port, slot, startMs, isSameProcess }: Ping<ProbeParts>, ext: number): void {
   const { context, membership } = port;
   context.reachability.onPacketAck();

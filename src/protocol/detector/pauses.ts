@@ -3,8 +3,9 @@ import type { Context } from '../table/context.ts';
 import { PAUSE_MS, pauseKeptMs, pauseLevel } from './timing.ts';
 
 /**
- * Announces how long this process is paused at times (protocol §24.7), as on a virtual machine that is moved, or in a
- * throttled container. At the first such pause it is declared dead. Afterwards its watchers wait longer.
+ * Announces the length of this process's occasional pauses (protocol §24.7), which occur when a virtual machine is
+ * migrated or a container is throttled. The first such pause gets the member declared dead. After the announcement, its
+ * watchers wait longer for it.
  */
 export class Pauses {
   readonly #context: Context;
@@ -16,13 +17,13 @@ export class Pauses {
     this.#context = context;
   }
 
-  /** Call this when a timer has fired this late. */
+  /** Call this when a timer has fired `lateMs` late. */
   note(nowMs: number, lateMs: number): void {
     if (lateMs < PAUSE_MS) return;
     const { config, self, timers } = this.#context;
     const level = pauseLevel(lateMs);
     if (!self.isFast || config.sharesProcess || level < self.pauseLevel) return;
-    // Several timers report the same pause.
+    // Several late timers may report the same pause, so count it only once.
     if (nowMs - lateMs > this.#lastMs) this.#keptMs = pauseKeptMs(nowMs - this.#lastMs);
     this.#lastMs = nowMs;
     timers.cancel(this.#token);

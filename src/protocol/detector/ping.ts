@@ -50,12 +50,12 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     this.#onAnswer = onAnswer;
   }
 
-  /** False when the slot has another member by now, or another process of this one. */
+  /** False when the slot now holds another member, or a new process of the same member. */
   get isSameProcess(): boolean {
     return this.port.context.members.generation(this.slot) === this.generation;
   }
 
-  /** True while the target has refuted nothing since, and its status is at most this one. */
+  /** True while the target has refuted nothing since the ping was created, and its status is no worse than `status`. */
   isCurrent(status: number = STATUS.alive): boolean {
     const { members } = this.port.context;
     return (
@@ -136,7 +136,7 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     this.port.streamPing(this.port.context.members.address(this.slot), ping, this.seqNo, deadlineMs, report);
   }
 
-  /** Cancels the timers. Late answers still arrive. */
+  /** Cancels the timers. Late answers are still delivered to this ping. */
   stop(): void {
     const { timers } = this.port.context;
     timers.cancel(this.#stepToken);

@@ -7,14 +7,16 @@ import { corroboratedMs, PAUSE_ALLOWANCES_MS, ringCheckMs } from './timing.ts';
 
 /** How accusations of one member are treated. */
 export interface SuspicionPolicy {
-  /** undefined: it depends on the size of the cluster and on confirmations. */
+  /**
+   * The duration of a suspicion, ms. undefined means that it depends on the size of the cluster and on confirmations.
+   */
   suspicionMs(config: EngineConfig, isOurs: boolean, isCorroborated: boolean, extraMs: number): number | undefined;
   checkMs(config: EngineConfig, sinceAnswerMs: number, sinceSilenceMs: number, isCredible: boolean): number;
   /** True when our check of another member's suspicion replaces that suspicion. */
   readonly checksFirst: boolean;
 }
 
-/** A suspicion spreads to collect confirmations, and is checked before it ends. */
+/** SWIM's policy: a suspicion is gossiped to collect confirmations, and we check the suspect before it expires. */
 export const SWIM: SuspicionPolicy = {
   suspicionMs: () => undefined,
   checkMs: (config) => config.probeTimeoutMs,
@@ -22,8 +24,8 @@ export const SWIM: SuspicionPolicy = {
 };
 
 /**
- * The accuser decides alone, and its declaration reaches everybody within some ms. The suspicions of other members last
- * twice as long, which matters only when the accuser is gone.
+ * The ring's policy: the accuser decides alone, and its declaration reaches everybody within a few ms. The suspicions
+ * of other members last twice as long, which matters only when the accuser is gone.
  */
 const RING: SuspicionPolicy = {
   suspicionMs: (config, isOurs, isCorroborated, extraMs) =>

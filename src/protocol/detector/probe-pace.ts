@@ -5,7 +5,7 @@ import { BURST } from '../table/join-burst.ts';
 
 /** A member becomes idle after this many periods without a late answer. */
 const CALM_PERIODS = 5;
-/** An idle member works in one of this many periods. */
+/** An idle member runs only one out of this many protocol periods, and skips the others. */
 export const IDLE_PERIODS = 4;
 
 /**
@@ -46,7 +46,7 @@ export class ProbePace {
     let periods = 1;
     // Many members may have started together. A random length of the first idle time desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);
-    // The phase is kept, or members that were late together would stay in step.
+    // Keep the phase. Otherwise members whose timers were late at the same moment would stay synchronized.
     this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;
     this.#schedule(this.#beganMs + periods * periodMs);
     return this.#isIdle;

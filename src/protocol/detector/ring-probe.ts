@@ -13,7 +13,7 @@ export const NACKS_NEEDED = 2;
 type Event = EventOf<typeof RING_PROBE>;
 
 interface Ring {
-  /** The last prober that heard a member which we did not. */
+  /** The last indirect prober that got an ack from a member that did not answer us. */
   readonly lastProber: number | undefined;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
@@ -69,7 +69,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   override onNack(nowMs: number): void {
     this.port.context.reachability.onPacketAck();
-    // This stage only waits for a sign that the fault is not ours.
+    // This stage only waits for a sign that the fault is not ours, and the first nack is such a sign.
     if (++this.#nacks === 1 && this.stage === 'repeated') this.endAt(nowMs);
   }
 
@@ -88,14 +88,14 @@ export class RingProbe extends Ping<ProbeParts> {
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
     this.send();
-    // A member that is only busy has usually answered before the last ping.
+    // Poll only near the end of the stage, because a member that is merely busy usually answers before the last ping.
     if (this.endMs - nowMs <= confirmingMs(config) / 2) this.#poll?.send();
     if (isConfirming) this.stepAt(nowMs + confirmingStepMs(config));
     else if (this.#mayFollowFailure) this.#ring.skip(nowMs, this);
     if (this.#nacks < NACKS_NEEDED) this.#askProbers(nowMs);
   }
 
-  /** The time of a stage is over. */
+  /** Called when the time of a stage is over. */
   override onEnd(nowMs: number): void {
     // The stage is still direct only if onStep() found the probe outdated.
     this.#take(this.isCurrent() && !this.#isDirect ? this.#evidence(nowMs) : 'outdated');
@@ -135,7 +135,7 @@ export class RingProbe extends Ping<ProbeParts> {
   /** The event that ends a stage without an ack. The first condition that applies wins. */
   #evidence(nowMs: number): Event {
     if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
-    // Among two members there is nobody to ask.
+    // In a cluster of two there is no indirect prober to ask, so the silence counts as corroborated.
     const isCorroborated = this.#nacks > 0 || this.#isOnlyPeer;
     if (this.#probersAsked > 0 && !isCorroborated) return 'no nack';
     if (!this.port.context.config.disableTcpPings && this.#ring.hasHeartbeats(nowMs, this)) return 'heartbeats';
@@ -151,7 +151,10 @@ export class RingProbe extends Ping<ProbeParts> {
     return this.port.context.scope.aliveCount <= 2;
   }
 
-  /** Behind a silent member there may be a whole run of failed ones, which are probed at the same time. */
+  /**
+   * True when this member may follow a failed one on the ring. A whole run of consecutive members may have failed, and
+   * they are probed concurrently.
+   */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
   }
@@ -168,7 +171,8 @@ export class RingProbe extends Ping<ProbeParts> {
     const { config, kernels, members, scope } = this.port.context;
     const known = this.#ring.lastProber;
     if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaProber(known, false);
-    // Ask twice as many after an unanswered attempt or a skip, because many probers may have failed too.
+    // Ask twice as many indirect probers after an unanswered attempt or a skip, because many probers may have failed
+    // too.
     const count = (this.#probersAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
     const picked = scope.sample(nowMs, count, PICK.alive | PICK.heardFirst, 0, this.slot);
     for (const prober of pickedSlots(kernels.table, picked)) {
@@ -200,12 +204,13 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#ring.onAck(nowMs, this, ext === 0);
   }
 
-  /** The fault is probably ours, or the others do not know this unverified member. */
+  /** Ends the probe without a verdict: the fault is probably ours, or the others do not know this unverified member. */
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
-    // Ask over a stream in two cases. If UDP is blocked from the start, all members would otherwise look spoofed. And
-    // round-robin probing alone, which a bad health score slows down, would need half a minute to detect blocked UDP.
+    // Ping over a stream in two cases. First, when the member is unverified: if UDP is blocked from the start, all
+    // members would otherwise look spoofed. Second, when our own reachability is in doubt: round-robin probing alone,
+    // which a bad health score slows down, would need half a minute to detect blocked UDP.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;
@@ -221,7 +226,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.port.suspicions.accuse(nowMs, this, isCorroborated, poll);
   }
 
-  /** A living member whose UDP is blocked, or whose socket is full, answers over a stream. */
+  /** Pings the member over a stream. A living member answers there even if its UDP is blocked or its socket is full. */
   #askByStream(nowMs: number, onSilence?: () => void): void {
     const { config, farthest, reachability, stats, timers } = this.port.context;
     if (config.disableTcpPings) return;
@@ -249,7 +254,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.port.context.unverified.onSilence(this.slot);
   }
 
-  /** From now on the member may get a new probe. */
+  /** Ends the probe, so that a new probe of the member may start. */
   #finish(): void {
     this.stop();
     this.#poll?.close();

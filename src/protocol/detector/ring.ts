@@ -15,7 +15,7 @@ import { AWAITS_LIST_MS } from './timing.ts';
 
 /** Maximum number of successors that are probed one after the other without a pause, when each turns out to be dead. */
 const SUCCESSORS_MAX = 8;
-/** So many forwarded acks in a row show that the direct path is broken. */
+/** This many consecutive indirect acks show that the direct path to the successor is broken. */
 const FORWARDED_MAX = 10;
 const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation: 0, distance: Infinity };
 
@@ -27,7 +27,7 @@ const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation
  */
 export class Ring {
   readonly heartbeats: Heartbeats;
-  /** The last prober that heard a member which we did not. It is asked first in the next probe. */
+  /** The last indirect prober that got an ack from a member that did not answer us. The next probe asks it first. */
   lastProber: number | undefined;
   /** The last probe that ended without an ack, and the last that only a stream answered. */
   #unanswered: RingProbe | undefined;
@@ -46,7 +46,7 @@ export class Ring {
   /** The sender and the time of the last heartbeat. They are kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
-  /** Acks in a row that only indirect probers have brought from the successor. */
+  /** The number of consecutive acks from the successor that arrived only through indirect probers. */
   #forwarded = 0;
   #skipped = 0;
   #successorToken = 0;
@@ -64,12 +64,12 @@ export class Ring {
     return !this.#isStale;
   }
 
-  /** -1 = unknown. */
+  /** The slot of our predecessor, -1 = unknown. */
   get predecessor(): number {
     return this.#predecessor.slot;
   }
 
-  /** -1 = unknown. */
+  /** The slot of our successor, -1 = unknown. */
   get successor(): number {
     return this.#successor.slot;
   }
@@ -154,7 +154,7 @@ export class Ring {
     awareness.apply(-1);
   }
 
-  /** A datagram contained nothing but a heartbeat of this member. */
+  /** Called when a datagram contained only a heartbeat of this member. The offload can then consume its repeats. */
   expectRepeats(nowMs: number, slot: number, from: Address, heartbeat: Heartbeat): void {
     if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, heartbeat);
   }
@@ -188,7 +188,7 @@ export class Ring {
     this.lastProber = prober;
   }
 
-  /** The ack of the last unanswered probe may still come, and shows the round trip. */
+  /** Keeps listening for the ack of the last unanswered probe. A late ack still tells us the round-trip time. */
   awaitLateAck(probe: RingProbe): void {
     this.#unanswered?.close();
     this.#unanswered = probe;
@@ -224,7 +224,7 @@ export class Ring {
   /** Call this when the heartbeats that we expect change, or when ours get another receiver or other content. */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
-    // The offload would have reported a silent successor.
+    // So far the offload was to report a silent successor. From now on our own timer has to.
     if (this.heartbeats.isTaken) this.watchAt(timers.nowMs + config.ringIntervalMs);
     this.heartbeats.forget();
     if (self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);
@@ -274,7 +274,7 @@ export class Ring {
     return this.#parts.investigations.get('ringProbe', slot)?.isSkipped !== true;
   }
 
-  /** A member that waits for the list of a join burst sends us no heartbeats yet. */
+  /** True when a member still waits for the list of a join burst, and therefore sends us no heartbeats yet. */
   #awaitsList(nowMs: number, member: Neighbour): boolean {
     return this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(member);
   }
@@ -296,7 +296,7 @@ export class Ring {
     this.#tickToken = timers.schedule(ms, TIMER.ringTick, 0);
   }
 
-  /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
+  /** True when the ring runs no timers, because we are alone or do not know who our neighbours are. */
   #sleeps(nowMs: number): boolean {
     if (this.#hasWork(nowMs)) return false;
     this.#isAsleep = true;

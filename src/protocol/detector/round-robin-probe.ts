@@ -10,7 +10,7 @@ import { policyOf, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { type EventOf, ROUND_ROBIN_PROBE, type StageOf } from './transitions.ts';
 
-/** The layers use the acks of probes. */
+/** The interface through which the layers receive the acks of probes. */
 export interface AckReaders {
   acked(nowMs: number, slot: number, roundTripUs: number, payload: Uint8Array): void;
   wantsAck(nowMs: number, slot: number): boolean;
@@ -23,7 +23,10 @@ interface RoundRobin {
   silenceMs(nowMs: number): number;
 }
 
-/** Peers with these protocol versions or higher ones answer a ping over a stream, and send nacks (protocol §16). */
+/**
+ * The lowest protocol versions at which a peer answers a ping over a stream, and at which it sends nacks (protocol
+ * §16).
+ */
 const STREAM_PING_VERSION = 3;
 const NACK_VERSION = 4;
 
@@ -39,7 +42,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   #stage: StageOf<typeof ROUND_ROBIN_PROBE> = 'direct';
   #nacksExpected = 0;
   #nacksReceived = 0;
-  /** The system refused our packet. Then a later ack says nothing about our own health. */
+  /** True when the operating system refused to send our packet. A later ack then says nothing about our own health. */
   #isUnreachable = false;
   #isAckedByStream = false;
 
@@ -51,10 +54,10 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     this.stepAt(this.startMs + config.probeTimeoutMs);
     this.endAt(this.startMs + roundRobinProbeMs(config, awareness.score));
     stats.probesSent++;
-    // A suspect can refute at once (Lifeguard's buddy system).
+    // Include the suspicion in the ping, so that the suspect can refute at once (Lifeguard's buddy system).
     if (members.status(slot) === STATUS.suspect) this.sendAlone('suspect');
     else if (members.takeDispute(slot)) this.sendAlone('alive');
-    // An update in a packet counts as sent, so do not waste it on a member that probably does not exist.
+    // Each piggybacked update uses up one of its transmits, so add none for a member that probably does not exist.
     else this.send(!unverified.isLikelySpoofed(slot));
   }
 
@@ -121,7 +124,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     this.#finish(nowMs, this.#isAckedByStream);
     if (this.#isAckedByStream) return;
-    // One of us may have moved to another zone.
+    // The member may have left our scope, because it or this node has moved to another zone.
     if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot)) {
       this.#take('outdated');
       stats.probesMoot++;
@@ -175,16 +178,17 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * Members of the fast profile send nacks in time (protocol §24.2). When no nack comes but other packets do, our own
-   * packets are probably being lost. A node that receives nothing is cut off, and accuses as in SWIM.
+   * True when the failed probe is probably our own fault. Members of the fast profile send nacks in time (protocol
+   * §24.2). When no nack comes but other packets do, our own packets are probably being lost. A node that receives
+   * nothing is cut off, and accuses as in SWIM.
    */
   #isOurFault(nowMs: number): boolean {
     const { context } = this.port;
     if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
-    // All other members were asked, and may have failed too. So only packets since the start of the probe count, and
-    // not even those if they may come from other zones.
+    // We have asked all other members, and they may have failed too. So only packets that arrived since the start of
+    // the probe show that we are connected, and even those do not count if they may come from other zones.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
   }
 

@@ -23,7 +23,7 @@ export const PROOF_PERIODS = 8;
  * running. So a member that does not answer does not delay the others.
  */
 export class RoundRobin {
-  /** At most one per member. */
+  /** The running probes, at most one per member. */
   readonly probes = new Few<RoundRobinProbe>();
   readonly readers: AckReaders;
   readonly ring: Ring;
@@ -49,7 +49,7 @@ export class RoundRobin {
     const isIdle = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
-    // Only the member through which we have joined knows us, and we wait for its list.
+    // In a join burst, only the member through which we joined knows us until its list arrives.
     const awaited = joinBurst.awaitedSlot(nowMs);
     if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
     this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
@@ -62,11 +62,12 @@ export class RoundRobin {
         stats.waryPeriods++;
         this.#probeUnverified(nowMs);
       }
-      // One step for each running probe, and one for the end of the list. Otherwise a cluster of two would not use
-      // every second period.
+      // Allow one step along the probe list for each running probe, and one for the end of the list. Otherwise a
+      // cluster of two would skip every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Only the predecessor receives a member's heartbeats, and it may be faulty itself. Also, an on-path attacker can
-      // replay the heartbeats of a dead member, but cannot answer a new sequence number.
+      // Occasionally probe a member on the ring even though it sends heartbeats. Only the predecessor receives a
+      // member's heartbeats, and it may be faulty itself. Also, an on-path attacker can replay the heartbeats of a dead
+      // member, but cannot answer a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }
@@ -86,7 +87,7 @@ export class RoundRobin {
     }
   }
 
-  /** The time since a call last found new packets. */
+  /** The time since this method last noticed that new packets had arrived, ms. */
   silenceMs(nowMs: number): number {
     const { packetsReceived } = this.#parts.context.stats;
     if (packetsReceived !== this.#packetsThen) this.#heardMs = nowMs;
@@ -117,7 +118,7 @@ export class RoundRobin {
     this.#probeOnce(this.ring.predecessor);
   }
 
-  /** Most members that we have never heard do not answer. So they are probed separately from the round. */
+  /** Probes unverified members. Most of them do not answer, so they are probed outside the round-robin order. */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;
     const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);

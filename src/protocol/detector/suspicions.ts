@@ -57,7 +57,10 @@ export class Suspicions implements SuspicionTimers {
     return this.#running(slot)?.poll?.isWon === true;
   }
 
-  /** The probe of a living member of the ring has failed. The suspicion takes over its poll, or starts one. */
+  /**
+   * Suspects a living member of the ring whose probe has failed. The suspicion takes over the probe's majority poll, or
+   * starts a new one.
+   */
   accuse(nowMs: number, { slot, incarnation }: Ping, isCorroborated: boolean, poll: MajorityPoll | undefined): void {
     if (!isCorroborated) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
     this.#nextPoll = poll ?? this.#startPoll(nowMs, slot);
@@ -73,7 +76,7 @@ export class Suspicions implements SuspicionTimers {
       this.#dampedUntilMs = nowMs + DAMPED_MS;
   }
 
-  /** We may have been cut off ourselves, so the suspects get another chance to refute. */
+  /** Checks all suspects again. We may have been cut off ourselves, so they get another chance to refute. */
   checkAll(nowMs: number): void {
     for (const running of this.#investigations.all('suspicion')) this.#check(nowMs, running);
   }
@@ -82,7 +85,7 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // Nobody else will confirm that a spoofed member does not answer: there are too many of them.
+    // Use a fixed duration for a likely spoofed member. There are too many of them for others to confirm the suspicion.
     const fixedMs = unverified.isLikelySpoofed(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
@@ -122,7 +125,7 @@ export class Suspicions implements SuspicionTimers {
     return running.suspicion;
   }
 
-  /** Repeats a corroborated suspicion to the suspect, or checks any other. */
+  /** Sends a corroborated suspicion to the suspect again. For any other suspicion, checks the suspect. */
   onStep(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const running = this.#running(slot);
     if (running?.suspicion.remindToken !== token) return;
@@ -136,7 +139,7 @@ export class Suspicions implements SuspicionTimers {
     }
   }
 
-  /** The time of a suspicion is over (protocol §9.6). */
+  /** Called when a suspicion expires (protocol §9.6). */
   onEnd(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const { config, members, self, stats } = this.#context;
     const running = this.#running(slot);
@@ -145,7 +148,8 @@ export class Suspicions implements SuspicionTimers {
     const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
     if (poll?.ackedBy !== undefined) {
       take(running, 'indirect ack');
-      // The prober passes the suspicion on, and answers the next poll with the refutation.
+      // Send the suspicion to the prober that heard the suspect. It passes the suspicion on, and answers our next poll
+      // with the refutation.
       this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.ackedBy);
       poll.close();
       running.poll = this.#startPoll(nowMs, slot);
@@ -179,7 +183,7 @@ export class Suspicions implements SuspicionTimers {
     if (evidence === 0) poll?.announce();
   }
 
-  /** How much longer a suspicion lasts whose timer has fired (protocol §12.3). */
+  /** Returns by how many ms a suspicion is extended after its timer has fired (protocol §12.3). */
   #deferralMs(nowMs: number, lateMs: number, running: RunningSuspicion): number {
     const { config } = this.#context;
     let waitMs = 0;
@@ -188,7 +192,10 @@ export class Suspicions implements SuspicionTimers {
     return Math.max(waitMs, running.poll?.indirectAckMs ?? 0);
   }
 
-  /** After a pause of this process, timers fire before the socket is read. A suspicion is deferred once for that. */
+  /**
+   * True when a refutation may be unread: after a pause of this process, timers fire before the socket is read. A
+   * suspicion is deferred once for that reason.
+   */
   #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     const { config } = this.#context;
     if (suspicion.isPostponed) return false;
@@ -197,7 +204,10 @@ export class Suspicions implements SuspicionTimers {
     return lateMs > config.probeTimeoutMs || (lacksVotes && isLateOnRing(config, lateMs));
   }
 
-  /** Under overload votes are late, and an unconfirmed declaration would make every member check it. */
+  /**
+   * True when the suspicion should wait for more votes. Under overload votes are late, and every member would have to
+   * check an unconfirmed declaration.
+   */
   #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     if (!poll?.isUndecided) return false;
     const isOverloaded =
@@ -221,7 +231,7 @@ export class Suspicions implements SuspicionTimers {
   #remind(nowMs: number, running: RunningSuspicion): void {
     const { config, members, self } = this.#context;
     this.#direct.sendSuspect(running.slot, members.incarnation(running.slot), self.name);
-    // Each attempt of the poll needs the time of two reminders.
+    // Poll at every second reminder, because each attempt of the poll takes two reminder intervals.
     if (running.suspicion.reminders++ % 2 === 0) running.poll?.send();
     this.#stepIn(nowMs, reminderMs(config), running);
   }

@@ -2,10 +2,10 @@
 import type { EngineConfig as Config } from '../base/config.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 
-/** A timer of the ring that fires this late shows that we are busy: answers may be unread. */
+/** True when a ring timer fired so late that we must be busy, and answers may be unread. */
 export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs > config.ringTimeoutMs >> 2;
 
-/** A timer of round-robin probing that fires this late shows that we are busy. */
+/** True when a round-robin timer fired so late that we must be busy. */
 export const isLateOnRoundRobin = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
 
 /** The time of a round-robin probe. It grows with the health score (Lifeguard). */
@@ -19,7 +19,10 @@ export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalM
 export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
   Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
 
-/** A heartbeat this late follows a lost one, and says nothing about the usual lateness. */
+/**
+ * True when a heartbeat is so late that the previous one must have been lost. It then says nothing about the usual
+ * lateness.
+ */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
 /** A member that nobody has reached for this long has missed several heartbeats, and its probes got no answer. */
@@ -28,7 +31,9 @@ export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
 /** The interval between two probes of a successor that does not know us yet. */
 export const AWAITS_LIST_MS = 2000;
 
-/** The direct and the indirect stage of a ring probe together. An indirect ping takes two round trips. */
+/**
+ * The combined duration of the direct and the indirect stage of a ring probe. An indirect ping takes two round trips.
+ */
 export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
 
 /**
@@ -47,19 +52,25 @@ export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.
 /** The interval between the three pings of the stage `confirming`. */
 export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
-/** The suspicion that follows the stage `confirming`. */
+/** The duration of the suspicion that follows the stage `confirming`. */
 export const corroboratedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
 
-/** With five reminders a suspect usually learns of its suspicion even when four of five packets are lost. */
+/**
+ * The interval between reminders to a suspect. With five reminders a suspect usually learns of its suspicion even when
+ * four of five packets are lost.
+ */
 export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
 
-/** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
+/**
+ * How long a won poll stays open after most probers have answered. A prober sends its nack early, and may still forward
+ * an ack afterwards.
+ */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
 /** True while the vote of a member of another zone may still be on its way, so that it is not asked again. */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
 
-/** How long further votes are awaited after one that took this long. Not positive for one that was on time. */
+/** How long to wait for further votes after a vote that took `tookMs`. Zero or negative if that vote was on time. */
 export const voteLateMs = (config: Config, tookMs: number): number =>
   Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);
 
@@ -73,7 +84,10 @@ export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 /** Failed members count as part of the cluster for this long: they may be the other side of a partition. */
 export const SIZE_KEPT_MS = 3_600_000;
 
-/** A suspicion of others is checked after this part of its shortest duration. Most wrong ones are refuted sooner. */
+/**
+ * When to check another member's suspicion: after this fraction of its shortest duration. Most wrong suspicions are
+ * refuted sooner.
+ */
 export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 
 /** Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to that. */
@@ -104,7 +118,7 @@ export const crashStepMs = (config: Config, distanceMs: number, pings: number): 
 /** A timer that fires this late shows that the whole process was paused. Shorter pauses are tolerated anyway. */
 export const PAUSE_MS = 400;
 
-/** How much longer a member may be silent, by the level that it announces in two bits. */
+/** The extra time for which a member may be silent, indexed by the 2-bit pause level that it announces. */
 export const PAUSE_ALLOWANCES_MS = [0, 1000, 2500, 6000] as const;
 
 /** The lowest level that covers a pause with a quarter to spare. */

@@ -2,14 +2,14 @@
 // Every change of a stage goes through StateMachine.transition(), and the simulator must take every row.
 import { assert } from '../../util/assert.ts';
 
-/** As the origin of a transition: every stage that is not final. */
+/** A wildcard for the source stage of a transition. It matches every stage that is not final. */
 export const ANY = '*';
 
 export interface Transition<Stage extends string = string, Event extends string = string> {
   readonly from: Stage | typeof ANY;
   readonly event: Event;
   readonly to: Stage;
-  /** How often the engines of this thread have taken it. */
+  /** How many times the engines of this thread have taken this transition. */
   count: number;
 }
 
@@ -65,16 +65,17 @@ export const RING_PROBE = new StateMachine('ring probe', [
   // Our timer is late, so the ack probably is too. Asking others would add a dozen packets for a living member.
   ['direct', 'overload', 'deferred'],
   ['deferred', 'timeout', 'indirect'],
-  // A member that is only busy answers a little later, while a suspicion and its refutation would reach everybody.
+  // Keep pinging before we suspect: a member that is only busy answers a little later, whereas a suspicion and its
+  // refutation would reach everybody.
   ['indirect', 'nack', 'confirming'],
   // The indirect probers may be busy or dead, or the fault may be ours (Lifeguard).
   ['indirect', 'no nack', 'repeated'],
-  // Only members of the fast profile send their nacks in time.
+  // There is no prober whose nack we could wait for: only members of the fast profile send their nacks in time.
   ['indirect', 'no prober', 'suspect'],
   // Somebody on the path may repeat the heartbeats of a dead member, so they do not prove that it lives.
   ['indirect', 'heartbeats', 'stream'],
   ['repeated', 'nack', 'confirming'],
-  // A member that is cut off would otherwise accuse one successor after the other.
+  // Without any nack, do not accuse. A member that is cut off would otherwise accuse one successor after the other.
   ['repeated', 'no nack', 'inconclusive'],
   ['repeated', 'heartbeats', 'stream'],
   ['confirming', 'silence', 'suspect'],
@@ -90,7 +91,7 @@ export const RING_PROBE = new StateMachine('ring probe', [
 /** The probe of a member whose host refuses connections (protocol §24.10). */
 export const CRASH_PROBE = new StateMachine('crash probe', [
   ['pinging', 'refusals', 'dead'],
-  // A firewall may refuse only us. The ring decides.
+  // A firewall may be refusing only our connections, so leave the decision to the ring probe.
   ['pinging', 'timeout', 'inconclusive'],
   ['pinging', 'ack', 'alive'],
   ['pinging', 'outdated', 'dropped'],
@@ -118,7 +119,7 @@ export const SUSPICION = new StateMachine('suspicion', [
 export const POLL = new StateMachine('majority poll', [
   ['open', 'majority', 'won'],
   ['open', 'indirect ack', 'acked'],
-  // A nack comes early, and an ack may follow.
+  // A prober sends its nack early, and may still forward an ack afterwards.
   ['won', 'indirect ack', 'acked'],
 ]);
 

@@ -6,7 +6,7 @@ import type { Context } from '../table/context.ts';
 
 /** A catch-up resends at least the deaths that are younger than this, ms. */
 const RECENT_MS = 20_000;
-/** Deaths with shorter gaps between them belong to one failure, ms. */
+/** Deaths that are less than this far apart count as one mass failure, ms. */
 const GAP_MS = 2000;
 
 /**
@@ -23,7 +23,10 @@ export class RecentDeaths {
     this.#lastMs = nowMs;
   }
 
-  /** The last RECENT_MS, and all of a failure that is still going on. */
+  /**
+   * Returns the time from which deaths count as recent. It covers the last RECENT_MS, and the whole of a mass failure
+   * that is still going on.
+   */
   sinceMs(nowMs: number): number {
     return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > GAP_MS ? nowMs : this.#firstMs - GAP_MS);
   }

@@ -8,9 +8,9 @@ import { JoinLists, type ListSender } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
 
-/** Fewer deaths are no mass failure, however small the cluster is. */
+/** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
 const MASS_DEATHS_MIN = 3;
-/** The deaths of a mass failure are gossiped only while fewer updates are queued. */
+/** The deaths of a mass failure are gossiped only while fewer than this many updates are queued. */
 const MASS_QUEUE_MAX = 16;
 
 /** What the fast profile needs of SWIM. */
@@ -26,8 +26,9 @@ export interface FastPathParts {
 }
 
 /**
- * Decides how the fast profile spreads an update: in two hops, or in a list of joins. Only its origin gossips it too,
- * which costs a few packets at any cluster size. What a member misses is repaired on the ring (RingRepair).
+ * Decides how the fast profile spreads an update: in two hops, or in a list of joins. Only the member where the update
+ * originates also gossips it, which costs a few packets at any cluster size. What a member misses is repaired on the
+ * ring (RingRepair).
  */
 export class FastPath implements UrgentPath {
   readonly leaders: SliceLeaders;
@@ -74,7 +75,7 @@ export class FastPath implements UrgentPath {
     return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message)) && toLeaders;
   }
 
-  /** Sends the messages of a layer on the two hops. The second goes only to members that have maps. */
+  /** Sends the messages of a layer on the two hops. The second hop goes only to members that have maps. */
   sendShared(nowMs: number, firstHop: Uint8Array | undefined, secondHop: Uint8Array): void {
     this.leaders.update();
     if (firstHop) this.#twoHop.add(nowMs, 'leaders', firstHop);
@@ -123,7 +124,10 @@ export class FastPath implements UrgentPath {
     return this.#context.config.urgentNews && this.#context.self.isFast;
   }
 
-  /** Repair on the ring is too slow where whole slices have lost their leaders. */
+  /**
+   * True during a mass failure. Whole slices may then have lost their leaders, and repair on the ring is too slow for
+   * that.
+   */
   #isMassFailure(nowMs: number): boolean {
     const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
     return isMany && this.#parts.queue.size < MASS_QUEUE_MAX;

@@ -5,8 +5,8 @@ import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
- * A round begins when nobody has joined for this long, ms, or for three times the longest pause between two joins. On a
- * busy machine, joins come in batches.
+ * A round of sending the join list begins when nobody has joined for this long, ms, or for three times the longest
+ * pause between two joins. On a busy machine, joins come in batches.
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
@@ -20,13 +20,13 @@ const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join
- * in a second it is out of date before its end.
+ * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join per
+ * second, the list is outdated before the round ends.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
-/** A leader begins a round at most this often, ms. Anybody can send it a list. */
+/** The minimum interval between a leader's rounds, ms. It is needed because anybody can send the leader a list. */
 export const REPEAT_MS = 500;
 /** Maximum number of members that are sent a list concurrently; fewer when the lists have many rows. */
 const AT_ONCE = 8;
@@ -100,8 +100,8 @@ export class JoinLists {
   }
 
   /**
-   * Another member has sent us this list. If we lead a slice, we forward only the members that we have not announced to
-   * it yet. So lists do not loop when two members both consider themselves the leader.
+   * Handles a join list that another member has sent us. If we lead a slice, we forward only the members that we have
+   * not announced to it yet. So lists do not loop when two members both consider themselves the leader.
    */
   passOn(nowMs: number, batch: readonly number[]): void {
     if (this.#isEnabled) this.#leaders.update();

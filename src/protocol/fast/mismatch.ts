@@ -1,6 +1,6 @@
 import { LONG_AGO_MS } from '../base/timers.ts';
 
-/** Digests that keep changing are repaired when they have not been equal for this long, ms. */
+/** A digest that keeps changing is repaired once it has differed from the successor's for this long, ms. */
 export const UNSETTLED_MS = 1000;
 /** The pause between two state exchanges, ms. It doubles while they do not help, for example because of a filter. */
 const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
@@ -8,14 +8,14 @@ const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
 /** Compares one of our digests with our successor's, and distinguishes a missed change from one that is in flight. */
 export class Mismatch {
   theirs: number | undefined;
-  /** Repairs since the two were last equal. */
+  /** The number of repairs since the two digests were last equal. */
   attempts = 0;
   /** No exchange may begin before this time. */
   exchangeMs = LONG_AGO_MS;
   #ours: number | undefined;
-  /** Since when the successor's heartbeats should have our digest too. */
+  /** The time from which the successor's heartbeats should carry the same digest as ours. */
   #settledMs = LONG_AGO_MS;
-  /** undefined while the two are equal. */
+  /** Since when the two digests have differed; undefined while they are equal. */
   #sinceMs: number | undefined;
   #repairedMs = LONG_AGO_MS;
   #pauseMs: number = PAUSE.firstMs;
@@ -34,7 +34,7 @@ export class Mismatch {
     return this.#sinceMs !== undefined;
   }
 
-  /** For how long the two have differed, ms. */
+  /** How long the two digests have differed, ms. */
   ageMs(nowMs: number): number {
     return nowMs - (this.#sinceMs ?? nowMs);
   }

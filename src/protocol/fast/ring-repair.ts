@@ -18,7 +18,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
 export const SETTLE_MS = 50;
 /** Changes that are at most this old are repaired with packets, ms. */
 const RECENT_MS = 2000;
-/** Attempts with packets before a state exchange. */
+/** The number of repair attempts with packets before we fall back to a state exchange. */
 const PACKET_ATTEMPTS = 2;
 /** In a join burst a list is probably on its way, so an exchange waits this long, ms. */
 const LIST_MS = 2000;
@@ -52,7 +52,7 @@ export class RingRepair {
   readonly #list = new Mismatch();
   /** The number of our refutations at the last state exchange. */
   #refutations = 0;
-  /** By the id of the checksum. */
+  /** The comparison state of each checksum, by checksum id. */
   #shared: Map<number, Mismatch> | undefined;
   /** Our digest of states when the last tick was scheduled. */
   #noted = 0;
@@ -75,7 +75,7 @@ export class RingRepair {
     this.#noted = stateDigest;
   }
 
-  /** undefined removes the checksum. */
+  /** Sets the checksum with this id. undefined removes it. */
   setChecksum(nowMs: number, id: number, checksum: number | undefined): void {
     this.#shared ??= new Map();
     if (checksum === undefined) {
@@ -166,7 +166,10 @@ export class RingRepair {
     this.#tickAt(this.#awaited.untilMs);
   }
 
-  /** What differs from the successor's last heartbeat: the list of members, which has no id, and checksums. */
+  /**
+   * What differs from the successor's last heartbeat: the member list (with id undefined), and checksums (with their
+   * ids).
+   */
   #differing(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
     const found: [number | undefined, Mismatch][] = [];
     if (this.#theirs === undefined || this.#peer !== this.#parts.ring.successor) return found;
@@ -186,8 +189,9 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Members that are not on the ring arrive by gossip, and spoofed ones should not arrive at all. But real members
-    // look spoofed after a partition, so an exchange is allowed after we have refuted.
+    // Do not exchange state in a mixed cluster, where updates about members outside the ring arrive by gossip, or for
+    // spoofed members, which should not spread at all. But real members look spoofed after a partition, so an exchange
+    // is allowed after we have refuted an accusation.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&
@@ -216,7 +220,10 @@ export class RingRepair {
     );
   }
 
-  /** Where the successor does not have the state, the layer compares it with another member after each change. */
+  /**
+   * Repairs a differing checksum. If the successor does not have that state at all, the layer compares it with another
+   * member after each change.
+   */
   #repairShared(nowMs: number, id: number, mismatch: Mismatch): void {
     if (nowMs < mismatch.exchangeMs && !mismatch.hasChanged) return;
     const isShared = this.#theirs?.checksums?.has(id) === true;
@@ -226,7 +233,7 @@ export class RingRepair {
     this.#parts.layers.checksumDiffers(nowMs, id, isShared ? this.#peer : -1);
   }
 
-  /** undefined when there are too many. */
+  /** Returns the recent changes as a batch of updates, or undefined when there are too many. */
   #recentChanges(nowMs: number): UpdateBatch | undefined {
     const { members, unverified, updateMemory } = this.#context;
     const changes = updateMemory.changesSince(nowMs - RECENT_MS);

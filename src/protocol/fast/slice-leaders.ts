@@ -29,14 +29,14 @@ export class SliceLeaders {
   readonly #leader: Leader = nobody();
   /** Number of bits that select a slice, at the last search. */
   #bits = -1;
-  /** When we lead: the slots of our slice, of any status. undefined until they are needed. */
+  /** The slots of our slice, of any status. Used only when we lead it, and undefined until needed. */
   #followers: number[] | undefined;
   /** Number of members at the last search, and how many of them run another profile. */
   #searchedCount = 0;
   #plainCount = 0;
   /** A living member whose updates the ring does not repair, -1 = none. */
   #legacySlot = -1;
-  /** Leaders by slice, once we have had an update of our own. Slot -1: the slice is empty. */
+  /** The leader of each slice, computed once we have an update of our own to send. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
 
   constructor(context: Context, onLeader: (slot: number) => void) {
@@ -79,7 +79,7 @@ export class SliceLeaders {
     this.#all = undefined;
   }
 
-  /** False after forget(), until they are needed again. */
+  /** True while the leaders are known. It is false from forget() until they are needed again. */
   get areKnown(): boolean {
     return this.#all !== undefined || this.#leader.slot >= 0;
   }
@@ -114,7 +114,7 @@ export class SliceLeaders {
     return slots;
   }
 
-  /** Something about this member has changed. Returns true when another member led our slice and is gone. */
+  /** Call this when the member in this slot has changed. Returns true when another member led our slice and is gone. */
   onMemberChange(slot: number): boolean {
     const { members } = this.#context;
     if (this.#all !== undefined && members.isUsed(slot))
@@ -138,7 +138,7 @@ export class SliceLeaders {
     return false;
   }
 
-  /** The cluster has grown, or the number of slices changes. */
+  /** Call this when the cluster has grown, or the number of slices changes. */
   #count(bits: number): void {
     this.#bits = bits;
     this.#leader.slot = -1;

@@ -10,13 +10,18 @@ import type { SliceLeaders } from './slice-leaders.ts';
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
 const PAUSE_MAX_MS = 64;
-/** The limit while many members join, so that packets get full, ms. */
+/** The limit of the pause during a high rate of joins, ms. It is higher, so that packets fill up. */
 const BURST_PAUSE_MAX_MS = 160;
 
-/** The pause after a timer that was this late, ms. On a busy machine packets get fuller. */
+/**
+ * The pause after a timer that fired `lateMs` late, ms. On a busy machine the pause is longer, so packets get fuller.
+ */
 export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs);
 
-/** `slice` includes the next leader. `replicas` are the members of our slice that have maps. */
+/**
+ * The receivers of an update. `slice` includes the leader of the next slice. `replicas` are the members of our slice
+ * that have maps.
+ */
 type Audience = 'leaders' | 'slice' | 'replicas';
 
 /**
@@ -41,7 +46,7 @@ export class TwoHop {
   #pauseMs = PAUSE_MS;
   /** When we lead: the leader of the next slice that we last sent to, -1 = none. */
   #nextLeader = -1;
-  /** Deaths that we still have to repeat to our slice, and to that leader. */
+  /** The deaths that we still have to resend to our slice, and to the leader of the next slice. */
   #sliceCatchUp: CatchUp | undefined;
   #nextCatchUp: CatchUp | undefined;
 
@@ -83,7 +88,7 @@ export class TwoHop {
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 
-  /** We have replaced a leader that is gone. */
+  /** Call this when we have replaced a slice leader that is gone. */
   takeOver(nowMs: number): void {
     this.#sliceCatchUp = this.#newCatchUp(nowMs);
     this.#nextCatchUp = this.#newCatchUp(nowMs);

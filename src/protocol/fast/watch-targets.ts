@@ -20,14 +20,14 @@ export class WatchTargets {
     this.#ring = ring;
   }
 
-  /** The host of this member has closed our watch connection, and has refused a new one. */
+  /** Call this when this member's machine has closed our watch connection, and has refused a new one. */
   onRefused(slot: number): void {
     // There is one watch connection, so an earlier refusal is outdated.
     for (const probe of this.#parts.investigations.all('crashProbe')) probe.end('outdated');
     new CrashProbe(this.#parts, slot);
   }
 
-  /** Reports a member that takes no connections, although its heartbeats arrive. */
+  /** Reports a member that accepts no connections, although its heartbeats arrive. */
   onBlocked(nowMs: number, name: string): void {
     const { config, emit } = this.#parts.context;
     if (nowMs - this.#ring.heartbeats.heardMs < 4 * config.ringIntervalMs)

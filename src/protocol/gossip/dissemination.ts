@@ -11,14 +11,14 @@ import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
 
-/** How often we send the update that a member is dead when it probably never existed. */
+/** How many times we transmit the death of a member that probably never existed. */
 const LIKELY_SPOOFED_TRANSMITS = 3;
 
 const runChange = new ChangeView();
 
 /** Brings updates to the members outside of our Scope. */
 export interface Forwarder {
-  /** Sends the update bytes[start, end) about a member. Only a relay of its zone does. */
+  /** Sends the update bytes[start, end) about a member. Only a relay of that member's zone does so. */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void;
 }
 
@@ -34,7 +34,7 @@ export class Dissemination {
   readonly #queue: UpdateQueue;
   readonly #ticks: GossipTicks;
   readonly #urgent: UrgentPath;
-  /** undefined when all members are in our scope. */
+  /** Forwards updates to the members outside our scope. undefined when all members are in our scope. */
   readonly #forward: Forwarder | undefined;
 
   constructor(context: Context, queue: UpdateQueue, ticks: GossipTicks, urgent: UrgentPath, forward?: Forwarder) {
@@ -52,7 +52,7 @@ export class Dissemination {
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
-    // Do not pass on members that may not exist. The member that hears from them announces them:
+    // Do not pass on members that may not exist. A member that hears from them directly announces them with
     // announceMember().
     if (unverified.isLikelySpoofed(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
@@ -84,7 +84,10 @@ export class Dissemination {
     }
   }
 
-  /** relayAlive() for a run of new metadata from the change `first` on. Returns false when each must be encoded. */
+  /**
+   * Like relayAlive(), for a run of metadata changes that starts at the change `first`. Returns false when each update
+   * must be encoded separately.
+   */
   relayRun(first: number, slots: Int32Array): boolean {
     const { kernels, unverified } = this.#context;
     const route = this.#route(URGENCY.passedOn);
@@ -165,7 +168,9 @@ export class Dissemination {
     return true;
   }
 
-  /** An update that is not gossiped still replaces an older one. */
+  /**
+   * Removes the queued update about a member. A newer update makes it obsolete, even if the newer one is not gossiped.
+   */
   #unqueue(nameId: number): void {
     if (!this.#queue.isEmpty) this.#queue.drop(nameId);
   }
@@ -186,8 +191,8 @@ export class Dissemination {
   }
 
   /**
-   * Each update from another zone arrives at several relays. If they gossiped all of these updates, a backlog would
-   * build up.
+   * True when an update is gossiped. Each update from another zone arrives at several relays. If they gossiped all of
+   * these updates, a backlog would build up.
    */
   #isGossiped(slot: number, route: number): boolean {
     const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);

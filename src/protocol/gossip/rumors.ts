@@ -125,7 +125,7 @@ export class Rumors {
     const areNew = ids.map((id) => this.#seen.add(id + originKey));
     stats.rumorsReceived += ids.length;
     for (const isNew of areNew) if (!isNew) stats.rumorsDuplicate++;
-    // A batch spreads as one update, so one id stands for all.
+    // A batch spreads as one update, so its first new id represents the whole batch.
     const first = ids[areNew.indexOf(true)];
     if (first !== undefined)
       this.#remember(

@@ -1,4 +1,4 @@
-/** What a membership update is to this member. It decides how the update is spread (protocol §24.4). */
+/** This member's role for a membership update, which decides how the update is spread (protocol §24.4). */
 export const URGENCY = {
   /** It is only gossiped. */
   none: 0,
@@ -26,9 +26,9 @@ export interface UrgentPath {
   route(nowMs: number, urgency: number): number;
   /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
   send(nowMs: number, route: number, message: Uint8Array): boolean;
-  /** Takes over the announcement of a new member. Returns false when it needs a route. */
+  /** Takes over the announcement of a new member. Returns false when the caller must route the update itself. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
-  /** We learned of this many members from a list. Others announce them. */
+  /** Notes that we learned of this many members from a list. Other members announce them. */
   noteJoins(nowMs: number, count: number): void;
 }
 

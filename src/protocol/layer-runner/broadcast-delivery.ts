@@ -20,7 +20,7 @@ export class BroadcastDelivery {
     this.#arrived = arrived;
   }
 
-  /** Returns false when the message had already arrived. */
+  /** Delivers one broadcast. Returns false when it had already arrived. */
   deliver(id: string, from: string, payload: Uint8Array): boolean {
     const isNew = this.#accept([id], from, [payload]).length > 0;
     if (isNew) this.#emit(from, payload, false);
@@ -48,7 +48,7 @@ export class BroadcastDelivery {
 
   #emit(from: string, payload: Uint8Array, isBatch: boolean): void {
     const { config, emit, members } = this.#context;
-    // The program that sent it does not receive it.
+    // A program does not receive its own broadcasts.
     if (from === config.name) return;
     const slot = members.find(bytesOf(from));
     const { ip, port } = slot < 0 ? NOWHERE : members.address(slot);

@@ -19,7 +19,7 @@ export const ACK_BYTES_MAX = 512;
 const PROGRAM_ID_MIN = 16;
 /** A program's layer is stopped when a single call takes longer than this. */
 export const CALL_MS_MAX = 50;
-/** How many members to draw for each one that is wanted, because not all have the layer. */
+/** The oversampling factor: how many random members to draw for each one wanted, because not all have the layer. */
 const DRAWS = 3;
 /**
  * This bit in the id byte marks the state of a layer, which goes to mergeRemoteState() and not to receive().
@@ -70,8 +70,8 @@ interface Running {
   /** Number of messages from each member in the second that began at #secondMs. */
   readonly taken: Map<number, number>;
   /**
-   * Members that have sent a message of this layer. So they have it, even if they have not announced it to us
-   * yet.
+   * Members that have sent a message of this layer. They therefore have the layer, even if they have not announced it
+   * to us yet.
    */
   readonly heard: WeakSet<MemberRef>;
   secondMs: number;
@@ -195,7 +195,8 @@ export class Layers {
   }
 
   /**
-   * A message from wrap() was written to a stream. `done` is called when its sender need not wait any longer.
+   * Reports that a message from wrap() was written to a stream. `done` is called when its sender need not wait any
+   * longer.
    */
   written(nowMs: number, slot: number, done: () => void): void {
     const running = this.#running.find(({ layer }) => layer?.written !== undefined);
@@ -232,7 +233,7 @@ export class Layers {
     }
   }
 
-  /** This member has got a broadcast for the first time, or sends one. */
+  /** Notifies the layers that this member has received a broadcast for the first time, or is sending one. */
   noteBroadcast(id: string, origin: string, payload: Uint8Array): void {
     const { nowMs } = this.#context.timers;
     for (const running of this.#running)
@@ -306,13 +307,16 @@ export class Layers {
     return false;
   }
 
-  /** The member in this slot has a different checksum from ours. Slot -1: our ring neighbour has none with this id. */
+  /**
+   * Reports that the member in this slot has a different checksum from ours. Slot -1 means that our ring neighbour has
+   * no checksum with this id.
+   */
   checksumDiffers(nowMs: number, id: number, slot: number): void {
     const member = slot < 0 ? undefined : this.#refs.at(slot);
     for (const running of this.#running) this.#call(nowMs, running, (layer) => layer.checksumDiffers?.(id, member));
   }
 
-  /** We exchanged the lists of members with a member. Now send it the states of the layers. */
+  /** Sends a member the states of the layers, after we have exchanged member lists with it. */
   onExchanged(nowMs: number, slot: number, isJoin: boolean): void {
     for (const running of this.#running) this.#sendState(nowMs, running, slot, isJoin ? STATE_FLAG.join : 0);
   }
@@ -386,8 +390,8 @@ export class Layers {
     const { layer } = running;
     if (layer === undefined) return undefined;
     if (running.kind.limits.ackBytes) this.isAckStale = true;
-    // The time of hearsay's own layers is not checked. On a busy machine a large message may take them
-    // longer, and without them this member would no longer get messages.
+    // Do not time hearsay's own layers. On a busy machine a large message may keep them beyond the limit, and if they
+    // were stopped, this member would no longer get messages.
     const stopwatch = running.kind.id < PROGRAM_ID_MIN ? undefined : this.#context.config.stopwatch;
     const beganUs = stopwatch?.nowUs() ?? 0;
     const workedUs = stopwatch?.workedUs() ?? 0;

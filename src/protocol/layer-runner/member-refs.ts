@@ -17,7 +17,7 @@ class Ref implements MemberRef {
     this.#address = members.address(slot);
   }
 
-  /** False once the slot has another member, or another process of this one. */
+  /** False once the slot holds another member, or a new process of the same member. */
   get isCurrent(): boolean {
     return this.#members.generation(this.slot) === this.#generation;
   }

@@ -3,7 +3,7 @@ import { STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import type { TableView } from '../table/table-view.ts';
 
-/** More than any table has slots. */
+/** An upper bound on the number of slots in any table. */
 const SLOTS = 2 ** 20;
 /** This many high bits of a position identify the member's zone. */
 const ZONE_BITS = 9;
@@ -15,7 +15,7 @@ export interface RingOrder {
 }
 
 export function ringOrder(members: TableView): RingOrder {
-  // Position and slot in one number: typed arrays sort numbers without calls to JavaScript.
+  // Pack position and slot into one number, because typed arrays sort numbers without calling a JavaScript comparator.
   const keys = new Float64Array(members.slotsEnd);
   let count = 0;
   for (let slot = 0; slot < keys.length; slot++)

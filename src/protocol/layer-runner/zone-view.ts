@@ -12,7 +12,7 @@ export interface ZoneActions {
   forget(slot: number): void;
 }
 
-/** Shows the zones to the layers. */
+/** Creates the view of the zones that the layers get. */
 export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs, actions: ZoneActions): ZoneView {
   const { members, stats } = context;
   return {

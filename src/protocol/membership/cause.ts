@@ -2,15 +2,15 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 
 /** Where records come from. This decides who announces the members that we learn from them. */
 export const SOURCE = {
-  /** Packets. Others got them too, so we pass on what is new to us, unless leaders do it. */
+  /** Packets. Other members got them too. We pass on what is new to us, unless the slice leaders do that. */
   packets: 0,
   /** Packets from our own zone. Another relay has already announced here what they say about other zones. */
   zonePackets: 1,
   /** An exchange in which a few rows differed. We pass them on like those of packets. */
   exchange: 2,
   /**
-   * A join that connects two clusters, or a new member with ours. Nobody else knows these members, so we
-   * announce them.
+   * A join that connects another cluster, or a single new member, with our cluster. Nobody else here knows these
+   * members, so we announce them.
    */
   join: 3,
   /**
@@ -18,7 +18,10 @@ export const SOURCE = {
    * sources, so we do not announce them.
    */
   bulk: 4,
-  /** The cluster that we join alone. Its members are new only to us, so they begin no join burst. */
+  /**
+   * The state of the cluster that we join as a single node. Its members are new only to us, so they do not start a join
+   * burst.
+   */
   firstJoin: 5,
 } as const;
 
@@ -41,10 +44,10 @@ export const JOIN_URGENCY = [
 export interface Cause {
   /** A value of SOURCE. */
   readonly source: number;
-  /** Reported when the resulting broadcast about ourselves is finished. 0 = none. */
+  /** The token to report when the resulting broadcast about ourselves is finished. 0 = none. */
   readonly token: number;
   /**
-   * Others have confirmed that they do not hear the member either. Then only the suspect is informed, and
+   * True when others have confirmed that they do not hear the member either. Then only the suspect is informed, and
    * everybody else hears of it when the member is declared dead (protocol §24.3).
    */
   readonly isCorroborated: boolean;
@@ -52,7 +55,10 @@ export interface Cause {
   readonly evidence: number;
 }
 
-/** All causes have one hidden class, so that a rare one does not deoptimize the code that applies changes. */
+/**
+ * Creates a Cause. All causes share one V8 hidden class, so that a rare cause does not deoptimize the code that applies
+ * changes.
+ */
 export function causeOf(some: Partial<Cause>): Cause {
   const { source = SOURCE.packets, token = 0, isCorroborated = false, evidence = 0 } = some;
   return { source, token, isCorroborated, evidence };
@@ -60,5 +66,5 @@ export function causeOf(some: Partial<Cause>): Cause {
 
 /** The causes of records from others, by SOURCE. */
 export const RECEIVED: readonly Cause[] = Object.values(SOURCE).map((source) => causeOf({ source }));
-/** Our own decision. */
+/** The cause of a change that we decided ourselves. */
 export const OWN = causeOf({});

@@ -7,9 +7,12 @@ export interface SuspicionTimers {
   get(slot: number): Suspicion | undefined;
   /** True when we have won the poll about a suspect, so that our dead declaration will be confirmed. */
   isWon(slot: number): boolean;
-  /** With `isCorroborated` only the suspect is notified, repeatedly. */
+  /** Starts a suspicion. With `isCorroborated` only the suspect is notified, repeatedly. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void;
-  /** Another member suspects the suspect too. Returns true when this counts, so that it should be passed on. */
+  /**
+   * Records that another member also suspects this member. Returns true when the confirmation counts, and should
+   * therefore be passed on.
+   */
   confirm(nowMs: number, slot: number, accuser: string): boolean;
   end(slot: number): Suspicion | undefined;
   onRefutation(nowMs: number, wasDead: boolean): void;

@@ -46,7 +46,8 @@ export class FastMergedChanges {
   }
 
   /**
-   * Nothing watches this member, so its row is not read. With thousands of engines, that read would be a cache miss.
+   * Handles a member that is gone and that nothing watches, without reading its row. With thousands of engines, that
+   * read would be a cache miss.
    */
   #onGone(nowMs: number): void {
     const { context, events, updates } = this.#parts;

@@ -39,7 +39,7 @@ export class MemberEvents {
     this.#noteStall(slot, flags);
   }
 
-  /** Members that a list has brought, or that have new metadata. */
+  /** Reports a run of members that have joined through a list, or that have new metadata. */
   onRun(type: 'join' | 'update', slots: Int32Array): void {
     const { config, emit, noteMemberChanges, stats } = this.#context;
     stats.memberEvents[type] += slots.length;
@@ -68,7 +68,7 @@ export class MemberEvents {
     if (this.#wanted.dead) this.#report('dead', slot);
   }
 
-  /** The capability flags or the incarnation of a member has changed, and nothing else. */
+  /** Reports a change of only the capability flags or the incarnation of a member. */
   onRevised(slot: number, flags = 0): void {
     this.#revise(slot);
     this.#noteStall(slot, flags);

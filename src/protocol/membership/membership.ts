@@ -30,11 +30,11 @@ const BULK_CHANGES = 64;
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
-  /** A run of living members has changed. */
+  /** Called when a run of living members has changed. */
   onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
-  /** So many rows will change that it is cheaper to search all members afterwards. */
+  /** Called before a change of so many rows that it is cheaper to scan all members afterwards. */
   beforeBulkChange(): void;
   /** We have refuted an accusation, so others reach us again. */
   onRefuted(nowMs: number): void;
@@ -47,7 +47,7 @@ export interface TableWatcher {
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
-  /** The failure detector sets these two. */
+  /** The failure detector sets this field and the next. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
   /** Runs of slots that the last merge() took from a list. We need not announce these members. */
@@ -138,10 +138,11 @@ export class Membership {
       changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
       const need = neededSpace(table);
-      // When only the list of changes was full, it is empty again by now. Everything else must grow first.
+      // If only the list of changes was full, just retry: it has been emptied by now. Anything else that was full must
+      // grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
-      // Do not evict for packets: they can bring thousands of spoofed members at once.
+      // Evict members only for streams, not for packets, which can bring thousands of spoofed members at once.
       if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -178,8 +179,8 @@ export class Membership {
   }
 
   /**
-   * Announces that a failed member has left, so that nobody waits for it any longer. Returns false when we do not know
-   * it as dead. If the member is alive after all, it refutes this like every other message.
+   * Announces that a failed member has left, so that nobody waits for it any longer. Returns false when its status is
+   * not `dead`. If the member is alive after all, it refutes this like every other message.
    */
   giveUp(nowMs: number, slot: number): boolean {
     const { kernels, members } = this.#context;
@@ -224,7 +225,10 @@ export class Membership {
     this.#direct.sayGoodbye(nowMs, incarnation);
   }
 
-  /** Updates about our previous process also come from us, so our own incarnation must not be lower. */
+  /**
+   * Raises our incarnation. We also send the updates about our previous process, so our own incarnation must not be
+   * lower than theirs.
+   */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
@@ -253,7 +257,7 @@ export class Membership {
       this.#applyChanges(nowMs, cause);
   }
 
-  /** We heard from the member itself: it answered, or sent something from its own address. */
+  /** Call this when we have heard from the member itself: it answered, or sent something from its own address. */
   onHeard(slot: number): void {
     const { members, unverified, timers } = this.#context;
     if (!unverified.isUnverified(slot)) return;
@@ -268,8 +272,9 @@ export class Membership {
   }
 
   /**
-   * Notes capability flags from a ping or an ack of the member itself. These carry no layers, and a member with flags
-   * but no layers is taken for an old release. So its first flags must come in an alive message (protocol §20).
+   * Notes capability flags from a ping or an ack of the member itself. Pings and acks carry no layer bits, and a member
+   * with flags but no layers is taken for an old release. So its first flags must come in an alive message (protocol
+   * §20).
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;
@@ -366,7 +371,10 @@ export class Membership {
     return slots.length;
   }
 
-  /** In a join burst the members of our first list count too, so that we repair if the seed dies. */
+  /**
+   * Counts the members that a list has brought. In a join burst those of our first list count too, so that we start a
+   * repair if the seed through which we joined dies.
+   */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
       this.#urgent.noteJoins(nowMs, count);
@@ -388,10 +396,11 @@ export class Membership {
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
-    // A second-hand suspicion expires at many members at once. They must not all notify everybody.
+    // A suspicion that we only heard from others expires at many members at once. Its death does not count as our own
+    // update, or they would all notify everybody.
     const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;
     if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
-    // No digest covers a suspicion, or a change of a member that was gone already.
+    // Only gossip a suspicion, or a change of a member that was already gone: no digest covers these.
     if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
     return kind === CHANGE_KIND.dead ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }
@@ -468,8 +477,8 @@ export class Membership {
   }
 
   /**
-   * Who accuses: the sender of a message; the member itself when it left; ourselves when the source is a
-   * push/pull or a probe.
+   * Returns the name of the accuser: the sender of a message; the member itself when it left; ourselves when the source
+   * is a push/pull or a probe.
    */
   #accuser(record: RecordView | undefined, slot: number): Uint8Array {
     const { members, self } = this.#context;

@@ -28,7 +28,7 @@ export class NameConflicts {
     this.#updates = updates;
   }
 
-  /** The table has refused an alive record, because its member lives at another address. */
+  /** Called when the table has refused an alive record, because the member is known to live at another address. */
   onConflict(record: RecordView, slot: number, urgency: number): void {
     const { config, emit, members } = this.#context;
     if (members.isSelf(slot)) {
@@ -48,7 +48,7 @@ export class NameConflicts {
     return record.addrLength > 0 && !sameEndpoint(record.address(config.address.port), self.address);
   }
 
-  /** Another member knows our name as alive at another address. */
+  /** Called when another member reports our name as alive at another address. */
   onContested(record: RecordView, slot: number, urgency: number): void {
     // Until it is clear who has our name, pass on what the others believe, not our own claim. Our claim would
     // be a conflict for each of them.

@@ -15,7 +15,7 @@ const GOODBYES = 16;
 /** Writes a message at `at`, and returns its end. */
 type Encode = (out: Uint8Array, at: number) => number;
 
-/** Sends updates to a single member in its own packet, because it must not wait for gossip. */
+/** Sends updates that must not wait for gossip directly to one member, each in a packet of its own. */
 export class DirectUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
@@ -84,9 +84,9 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends our leave directly to some members, at the incarnation that they know. A member that misses this update finds
-   * out by probing, and then keeps us as dead: dead does not become left (protocol §9.4). In a small cluster this
-   * reaches everybody. In a large one it gives gossip a start.
+   * Sends our leave directly to some members, at the incarnation that they know. A member that misses this update
+   * notices our absence by probing, and then keeps us as dead, because the status `dead` never changes to `left`
+   * (protocol §9.4). In a small cluster this reaches everybody. In a large one it gives gossip a start.
    */
   sayGoodbye(nowMs: number, incarnation: number): void {
     const { kernels, members, scope, self } = this.#context;

@@ -40,7 +40,7 @@ export class Gate {
   readonly #masksPorts: boolean;
   /** True when no message can be refused. Then filter() need not be called. */
   readonly isOpen: boolean;
-  /** Requests and answers that remain for the current datagram. */
+  /** How many more requests and answers the current datagram may cause. */
   #requestsLeft = 0;
   #packetsLeft = 0;
   #bytesLeft = 0;
@@ -149,13 +149,14 @@ export class Gate {
       : kind === MESSAGE.suspect || kind === MESSAGE.dead;
     if (!scope.isPart || !isAccusation) return true;
     const subject = members.find(record.name);
-    // A list of members does not say who accuses. The members in our scope can defend themselves in time.
+    // A node state does not name its accuser. Accept it only about members in our scope, which can refute it in time.
     return subject < 0 || (isState ? scope.has(subject) : scope.believes(kind, subject, members.find(record.from)));
   }
 
   /**
-   * We have refused an accusation and do not forward it. The accuser still believes it, so we notify the accused, which
-   * can refute. If the accused has already refuted, the accuser has missed the refutation, and we resend it.
+   * Follows up on an accusation that we have refused and do not forward. The accuser still believes it, so we notify
+   * the accused, which can refute. If the accused has already refuted, the accuser has missed the refutation, and we
+   * resend it.
    */
   #correct(record: RecordView): void {
     const { members } = this.#context;
