@@ -199,10 +199,7 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /**
-   * Call this when `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that
-   * time.
-   */
+  /** Called when `config.heartbeats` had no heartbeat from the successor by `dueMs`, or could not run then. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
@@ -374,10 +371,7 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
-  /**
-   * The time until which our timers are urgent, because other members wait for them. A driver of many engines serves
-   * such engines first.
-   */
+  /** Until this time our timers are urgent: others wait for them. A driver of many engines serves those first. */
   get urgentUntilMs(): number {
     return this.#parts.timers.urgentUntilMs;
   }

@@ -211,8 +211,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
-    // Announce ourselves. The member that we joined through informs only its own zone, and does not inform a slice that
-    // we lead from the start.
+    // Announce ourselves. The member that we joined through informs only its own zone. And if we lead a slice as soon
+    // as we join, it does not inform that slice.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
@@ -254,7 +254,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
       // A partition leaves us with the worst health score, at which the ring waits seconds for a heartbeat. The
-      // partition is over, so the fast profile resets the score to 1, for this refutation alone.
+      // partition is over, so the fast profile resets the score to 1, which is the penalty for this one refutation.
       context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);
@@ -298,7 +298,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     layers,
   });
   return {
-    // Each turn needs these. So they come first, next to each other in memory.
+    // Every turn reads these fields, so they come first, next to each other in memory.
     timers,
     inbox,
     layers,

@@ -7,7 +7,7 @@ import type { StoreChange } from './store/store-types.ts';
 
 /** A change in a map. */
 export interface MapChange {
-  /** 'expire': its time to live is over, or its owner is gone. */
+  /** The kind of change. 'expire' means that the value's time to live is over, or that its owner is gone. */
   readonly type: 'set' | 'delete' | 'expire';
   /** What has changed: a key of the map, a key in an owner's namespace, or a counter, set or register. */
   readonly space: 'shared' | 'own' | 'counter' | 'set' | 'register';
@@ -40,7 +40,7 @@ export class MapChanges {
     this.#emit = emit;
   }
 
-  /** The store has just changed a record. */
+  /** Call this when the store has just changed a record. */
   note(change: StoreChange): void {
     const { key, type, payload: value, previous, node, isLocal } = change;
     if (key.space === SPACE.set) this.#noteElement(change);
@@ -58,7 +58,7 @@ export class MapChanges {
     this.#waiting.push(run);
   }
 
-  /** When a listener throws, the remaining changes wait for the next call. */
+  /** Delivers the queued changes. When a listener throws, the remaining changes wait for the next call. */
   deliver(): void {
     if (this.#isDelivering) return;
     this.#isDelivering = true;
@@ -73,17 +73,19 @@ export class MapChanges {
     this.defer(() => this.#emit(change));
   }
 
-  /** An element has a tag for each addition, and is removed with the last one. */
+  /** Notes a change of a set element. An element has a tag for each addition, and is removed when its last tag is. */
   #noteElement({ key, type, node, isLocal }: StoreChange): void {
     const [name, element] = [key.group.slice(), MapSet.elementIn(key.rest.slice()) as Uint8Array];
     const isAbsent = (): boolean => this.#store.versions(SPACE.set, name, element).size === 0;
     const change = { type, space: 'set', key: key.groupText, owner: undefined, node, isLocal } as const;
     if (type === 'set') this.#add({ ...change, value: element, previous: undefined });
-    // The tag that replaces this one may come later in the same message.
+    // Defer the removal, because a tag that replaces this one may come later in the same message.
     else if (isAbsent()) this.defer(() => isAbsent() && this.#emit({ ...change, value: undefined, previous: element }));
   }
 
-  /** A value that overwrites another one is a single change, although two records change. */
+  /**
+   * Notes a change of a register. A value that overwrites another one is a single change, although two records change.
+   */
   #noteRegister({ key, type, previous, node, isLocal }: StoreChange): void {
     const { lost, gained } = registerChangeOf(this.#store, key, previous);
     const change = { space: 'register', key: key.groupText, owner: undefined, node, isLocal } as const;

@@ -15,12 +15,12 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The maximum number of writers in the version vector of a register's value. The vector hides an overwritten value only
- * until its tombstone arrives, so old writers are not needed.
+ * The maximum number of writers in the version vector of a register's value. The vector is needed to hide an
+ * overwritten value only until that value's tombstone arrives, so old writers are not needed.
  */
 const VECTOR_MAX = 16;
 
-/** Common parts: the store of the map, the name in it, and a check that the map is open. */
+/** The base class of the CRDTs. It holds the map's store, the CRDT's name in it, and a check that the map is open. */
 class Part {
   protected readonly store: MapStore;
   protected readonly name: Uint8Array;
@@ -74,11 +74,11 @@ export class MapSet extends Part {
     checkLength('element', bytes.length, this.store.limits.keyBytes);
     const { writer, sequence } = this.store.nextWrite(SPACE.set);
     const key = recordKey(SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
-    // One tag is enough, so it replaces those that we have seen.
+    // One tag is enough, so the new tag replaces the element's tags that we have seen.
     this.store.write(key, NO_BYTES, 0, keysAt(this.store, this.#slotsOf(bytes)));
   }
 
-  /** Deletes an element, as far as this node has seen its tags. Returns false when it is not in the set. */
+  /** Deletes an element by removing the tags of it that this node has seen. Returns false when it is not in the set. */
   delete(element: Uint8Array | string): boolean {
     this.assertOpen();
     const seen = this.#slotsOf(asBytes(element));
@@ -139,7 +139,7 @@ export class MultiRegister extends Part {
     const siblings = siblingsOf(this.store, this.name);
     const { writer, sequence } = this.store.nextWrite(SPACE.register);
     const vector = vectorAfter(siblings);
-    // The vector shares `valueBytes` with the value.
+    // The vector and the value together must fit into `valueBytes`, so shorten the vector if necessary.
     while (vector.length > 0 && encodeSibling(vector, NO_BYTES).length + bytes.length > this.store.limits.valueBytes)
       vector.pop();
     const key = recordKey(SPACE.register, this.name, tagOf(writer, sequence));
@@ -220,8 +220,8 @@ function vectorAfter(siblings: readonly Sibling[]): [writer: string, sequence: n
 }
 
 /**
- * The values that a register has lost and gained by a change of one record, which the store has just made. Copies.
- * `previous` is the payload that the record had.
+ * The values that a register has lost and gained by a change of one record, which the store has just made. The values
+ * are copies. `previous` is the payload that the record had.
  */
 export function registerChangeOf(
   store: MapStore,

@@ -42,7 +42,7 @@ export interface MapOptions {
   readonly mode?: ExchangeMode | undefined;
   /** How often new records are sent to other members, ms. Default 200. */
   readonly gossipIntervalMs?: number | undefined;
-  /** To how many members each time. Default 3. */
+  /** The number of members to which new records are sent each time. Default 3. */
   readonly gossipFanout?: number | undefined;
   /** Maximum number of bytes of state in one packet. Default 1,200. */
   readonly packetBytes?: number | undefined;
@@ -55,7 +55,7 @@ export interface MapOptions {
   readonly clockDriftMaxMs?: number | undefined;
   /** How often nodes compare their tombstones, ms. Default 30,000. */
   readonly certificateIntervalMs?: number | undefined;
-  /** How many members keep a dormant copy of a tombstone after all have seen it. Default 4. */
+  /** How many members keep a dormant copy of a tombstone after all members have seen the tombstone. Default 4. */
   readonly retentionSites?: number | undefined;
   /**
    * How long a dormant tombstone is kept, and the age at which the parts of a counter are compacted, ms. Default seven

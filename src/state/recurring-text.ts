@@ -14,7 +14,7 @@ let kept: string[] | undefined;
 export function recurringLatin1(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > BYTES_MAX) return latin1(bytes, start, end);
   kept ??= new Array<string>(PLACES).fill('');
-  // FNV-1a. Chosen collisions only cost what latin1() does.
+  // The hash is FNV-1a. Deliberate collisions only cause cache misses, which cost as much as latin1().
   let hash = 0x811c9dc5 | 0;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
   const place = (hash ^ (hash >>> 15)) & (PLACES - 2);

@@ -95,9 +95,9 @@ interface MapNode {
   /** Ms on a clock that never jumps. */
   now(): number;
   wake(): void;
-  /** The map was closed. */
+  /** Called when the map has been closed. */
   forget(): void;
-  /** The value that a conflict handler has returned could not be written. */
+  /** Called when the value that a conflict handler has returned could not be written. */
   mergeRefused(key: string, error: HearsayError): void;
 }
 
@@ -117,9 +117,9 @@ export interface MapUsage extends Pick<MapStats, 'tombstones' | 'bytes' | 'refus
  */
 export class ReplicatedMap {
   readonly name: string;
-  /** Called for every accepted record before anybody else sees it. For checkers. */
+  /** Called for every accepted record before anybody else sees it. It is meant for invariant checkers. */
   observer: ((entry: StateEntry, isLocal: boolean) => void) | undefined;
-  /** @internal For the replicator. */
+  /** @internal The queue of changes for listeners. Only the replicator uses it. */
   readonly changes: MapChanges;
   readonly #store: MapStore;
   readonly #replica: Replica;
@@ -163,7 +163,7 @@ export class ReplicatedMap {
     this.set(key, jsonOf(value), options);
   }
 
-  /** Deletes a key, also a value that has not arrived here yet. Returns false when this replica had none. */
+  /** Deletes a key, even if its value has not arrived here yet. Returns false when this replica had no value. */
   delete(key: string): boolean {
     return this.#delete(SPACE.shared, NO_GROUP, key);
   }
@@ -295,8 +295,8 @@ export class ReplicatedMap {
   }
 
   /**
-   * Calls `done` when this copy was compared with three members since it was opened, or with all when there
-   * are fewer. Its argument is their number, 0 when this node is alone.
+   * Calls `done` when this copy was compared with three members since it was opened, or with all when there are fewer.
+   * The argument of `done` is the number of those members, 0 when this node is alone.
    */
   synced(done: Synced): void {
     this.#assertOpen();
@@ -321,12 +321,12 @@ export class ReplicatedMap {
     return `${sum.count}-${sum.high.toString(16).padStart(8, '0')}${sum.low.toString(16).padStart(8, '0')}`;
   }
 
-  /** For checkers, and for the dishonest members of simulations. */
+  /** The underlying store. It is meant for invariant checkers, and for the dishonest members of simulations. */
   get store(): MapStore {
     return this.#store;
   }
 
-  /** The stored record for a whole key (record.ts). For checkers. */
+  /** The stored record for a full store key (see record.ts). It is meant for invariant checkers. */
   record(key: Uint8Array): StateEntry | undefined {
     const slot = this.#store.table.find(key);
     return slot < 0 ? undefined : this.#store.read(slot);
@@ -406,13 +406,13 @@ export class ReplicatedMap {
     this.#node.forget();
   }
 
-  /** For the replicator. */
+  /** True when the map's changes have a listener. Only the replicator uses it. */
   get isWatched(): boolean {
     for (const isListening of this.#changeHandlers.values()) if (isListening()) return true;
     return false;
   }
 
-  /** For the replicator. */
+  /** Passes a conflict to the conflict handler. Only the replicator calls it. */
   conflicted({ key, winner, loser, isOurs }: StoreConflict): void {
     const text = textOf(key);
     const side = ({ payload, node }: StoreConflict['winner']) => ({ value: payload, node });
@@ -422,7 +422,10 @@ export class ReplicatedMap {
     });
   }
 
-  /** This does not run inside a call of the program, so an error is reported instead of thrown. */
+  /**
+   * Writes the value that a conflict handler has returned. This does not run inside a call of the program, so an error
+   * is reported instead of thrown.
+   */
   #writeMerged(key: string, value: Uint8Array): void {
     try {
       this.set(key, value);
@@ -466,7 +469,7 @@ export class ReplicatedMap {
     const keyBytes = bytesOf(key);
     const whole = recordKey(space, group, keyBytes);
     const hasValue = this.#store.get(whole) !== undefined;
-    // Only a shared key can have a value on its way, and only one that set() would accept.
+    // A value that has not arrived yet is possible only for a shared key, and only for a key that set() would accept.
     const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
     if (hasValue || mayArrive) this.#store.remove([whole]);
     return hasValue;
@@ -478,7 +481,10 @@ export class ReplicatedMap {
   }
 }
 
-/** UTF-8 has no form for half of a surrogate pair, so different keys would become the same one. */
+/**
+ * Encodes a key. It refuses unpaired surrogates: UTF-8 cannot represent them, so different keys would get the same
+ * bytes.
+ */
 function keyBytesOf(field: string, key: string, bytesMax: number): Uint8Array {
   const bytes = bytesOf(key);
   checkLength(field, bytes.length, bytesMax);

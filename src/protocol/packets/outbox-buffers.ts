@@ -5,8 +5,8 @@ const IDLE_MAX = 16;
 const KEPT_BYTES_MAX = 65536;
 
 /**
- * The messages of an outbox, as columns. The arrays never get shorter: that is slow in V8, and they fill
- * again.
+ * The messages of an outbox, stored as parallel arrays. The arrays are never shortened, because that is slow in V8 and
+ * they would soon fill again.
  */
 export class OutboxBuffer {
   bytes = new Uint8Array(8192);
@@ -21,8 +21,8 @@ export class OutboxBuffer {
 const idle: OutboxBuffer[] = [];
 
 /**
- * All engines of a thread share the buffers, because usually one of them sends at a time. So thousands of engines reuse
- * the same memory, which stays in the CPU cache.
+ * Takes a buffer from the pool. All engines of a thread share the buffers, because usually one of them sends at a time.
+ * So thousands of engines reuse the same memory, which stays in the CPU cache.
  */
 export function takeBuffer(): OutboxBuffer {
   return idle.pop() ?? new OutboxBuffer();

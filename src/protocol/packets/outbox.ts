@@ -13,11 +13,11 @@ import type { UpdateQueue } from './update-queue.ts';
 export const SEND = {
   /** Add updates after the message (protocol §5.2). Without this flag the message is sent alone (§5.3). */
   piggyback: 1,
-  /** Add a CRC. The receiver checks it (its protocol max is at least 5). */
+  /** Add a CRC. Set for receivers that check it, which are those whose highest protocol version is at least 5. */
   crc: 2,
   /** The receiver understands hearsay's rumors. */
   extended: 4,
-  /** The same bytes as the previous message, to another receiver. */
+  /** Send the same bytes as the previous message, to another receiver. */
   again: 8,
 } as const;
 
@@ -34,7 +34,7 @@ const EMPTY = new Uint8Array(0);
 const CRC_VERSION = 5;
 
 /**
- * Datagrams to send. The protocol encodes its messages into one buffer. Updates are added later, when the
+ * Holds the datagrams to send. The protocol encodes its messages into one buffer. Updates are added later, when the
  * driver polls: all packets of a turn are filled with as few fill() calls as the sections of the queue allow.
  */
 export class Outbox {
@@ -44,11 +44,11 @@ export class Outbox {
   readonly #userShare: number;
   readonly #batchMax: number;
 
-  /** Encoders write here in `bytes`, from this position on. See reserve() and commit(). */
+  /** The position in `bytes` at which the next message is encoded. See reserve() and commit(). */
   top = 0;
   /** The waiting messages. An outbox without messages has no buffer. */
   #buffer: OutboxBuffer | undefined;
-  /** Number of messages on the buffer. */
+  /** Number of messages in the buffer. */
   #size = 0;
   /** Number of messages that were returned or filled so far. */
   #next = 0;
@@ -64,7 +64,7 @@ export class Outbox {
     this.#context = context;
     this.#seal = seal;
     this.#updates = updates;
-    // Round up, so that a small share does not become 0. That would block broadcasts of programs.
+    // Round up, so that a small share does not become 0, which would block the broadcasts of programs.
     this.#userShare = Math.ceil(context.config.userShareRatio * 256);
     const { queue } = context.kernels;
     const packetBytes = context.config.udpBufferBytes + PACKET_SLACK_BYTES;
@@ -119,12 +119,12 @@ export class Outbox {
     this.top = end;
   }
 
-  /** Sends a packet that contains only updates, if there are any (protocol §14.1). */
+  /** Sends the member a gossip packet, which contains only updates, if any are queued (protocol §14.1). */
   gossip(slot: number): void {
     this.#push(this.#context.members.address(slot), this.top, 0, this.flagsOf(slot) | SEND.piggyback);
   }
 
-  /** SEND bits for what a member understands. */
+  /** Returns the SEND bits for the features that a member understands. */
   flagsOf(slot: number): number {
     const { members } = this.#context;
     return (
@@ -175,7 +175,7 @@ export class Outbox {
     return { to: buffer.addresses[index] as Address, bytes: buffer.sealed };
   }
 
-  /** Lets the queue fill all messages up to the next one that is sent without updates. */
+  /** Lets the queue add updates to all waiting messages, up to the next message that is sent without updates. */
   #fillBatch(buffer: OutboxBuffer): void {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;

@@ -26,16 +26,16 @@ export interface Exchange {
   readonly deadlineMs: number;
   /** Makes the plain message. Called when the driver is about to send it. */
   readonly message: () => Uint8Array;
-  /** A part of the work of message(), which the driver may have done in earlier turns. */
+  /** Preparatory work for message(), which the driver may run in earlier turns. */
   readonly preparation?: SlicedTask<void>;
-  /** Compression would not make it shorter. */
+  /** True when compression would not make the message shorter. */
   readonly isDense?: boolean;
   readonly link?: LinkMessage | undefined;
   /** Set when the message is our whole state. */
   readonly state?: WantedState;
   /**
-   * Set when the other side's answer may need an answer from us. Returns what to write, and whether one more
-   * message is expected. finish() is called when there is none.
+   * Set when the other side's answer may need an answer from us. Returns what to write, and whether one more message is
+   * expected. finish() is called when no more messages are expected.
    */
   readonly reply?: (reply: Uint8Array) => SlicedTask<ReplyStep>;
   /** Gets the last answer (empty when none was expected), or undefined and the error. */
@@ -47,8 +47,8 @@ const NO_BYTES = new Uint8Array(0);
 const GRACE_MS = 1000;
 
 /**
- * Makes the bytes to write only when they are needed. So a refused connection does not cost a state of
- * thousands of members.
+ * A stream request that builds its bytes only when they are needed. So a refused connection does not cost the encoding
+ * of a state with thousands of members.
  */
 class Request implements StreamRequest {
   readonly id: number;

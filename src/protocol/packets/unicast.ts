@@ -14,7 +14,7 @@ import { type Outbox, SEND } from './outbox.ts';
 import type { Streams } from './streams.ts';
 
 interface UnicastOptions extends SendOptions {
-  /** Bytes of the payload that do not come from the program. */
+  /** The number of payload bytes that are wrapping, and do not come from the program. */
   readonly wrapping?: number;
 }
 
@@ -39,7 +39,7 @@ export class Unicast {
     return UDP_BUFFER_BYTES_MAX - this.#overheadBytes() - CRC_HEADER_BYTES - 1;
   }
 
-  /** `slot` is that of the receiver, -1 when it is no member. Throws ERR_MESSAGE_TOO_LARGE. */
+  /** Sends one message. `slot` is the receiver's slot, -1 when it is not a member. Throws ERR_MESSAGE_TOO_LARGE. */
   send(nowMs: number, type: number, to: Address, slot: number, payload: Uint8Array, options: UnicastOptions): void {
     const { isReliable = false, done = () => {}, wrapping = 0 } = options;
     const limit = this.limit(isReliable);
@@ -111,7 +111,7 @@ export class Unicast {
     };
     const link =
       type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, tail, isDense) : undefined;
-    // The caller may reuse a payload, but a layer's message is a copy already.
+    // Encode now, because the caller may reuse the payload. A layer's message for a link is already a copy.
     const message = link ? undefined : encode();
     this.#streams.start({
       to,

@@ -30,7 +30,7 @@ export class UpdateBatch {
     return true;
   }
 
-  /** Adds the update that gives a member the status that it has here. */
+  /** Adds an update that announces a member's status as our table has it. */
   addMember(members: TableView, slot: number): boolean {
     return this.add(update, 0, members.encodeUpdate(update, 0, slot));
   }

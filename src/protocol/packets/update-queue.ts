@@ -17,14 +17,14 @@ export class UpdateQueue {
   readonly #onFinished: (token: number) => void;
   #staged = 0;
   #inTop = 0;
-  /** Records of the present changes. */
+  /** The codec with the records that caused the current changes. */
   #records: PacketCodec | undefined;
   /** Changes whose update is not queued yet are in [#markedFrom, #markedEnd) of the table's list. */
   #markedFrom = 0;
   #markedEnd = 0;
   /**
-   * False when the queue is surely empty. Most members have no updates, and then need not look into its
-   * memory.
+   * False when the queue is certainly empty. Most members have no updates, and this flag saves them a read of the
+   * queue's memory.
    */
   #mayHoldUpdates = false;
 
@@ -60,9 +60,9 @@ export class UpdateQueue {
   }
 
   /**
-   * Stages the update that was encoded from open() to `end`. `key` is the name id of the member that it is
-   * about, 0 = none. `transmits` count as already made. `prefix` is the number of bytes that members without
-   * extensions do not get.
+   * Stages the update that was encoded from open() to `end`. `key` is the name id of the member that it is about, 0 =
+   * none. `transmits` is the number of transmits that count as already made. `prefix` is the number of bytes that
+   * members without extensions do not get.
    */
   stage(end: number, key: number, lane: number, token: number, prefix: number, transmits: number): void {
     const { queue } = this.#context.kernels;
@@ -77,14 +77,17 @@ export class UpdateQueue {
     this.#ensureCapacity(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }
 
-  /** The table has listed new changes. `codec` has the records that caused them. */
+  /** Call this when the table has listed new changes. `codec` has the records that caused them. */
   beginChanges(codec: PacketCodec | undefined): void {
     this.#records = codec;
     this.#markedFrom = 0;
     this.#markedEnd = 0;
   }
 
-  /** Leaves the update of a change to relay(). `transmits` count as already made. */
+  /**
+   * Marks a change, so that relay() queues its update. `transmits` is the number of transmits that count as already
+   * made.
+   */
   mark(change: ChangeView, transmits: number): void {
     change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;
@@ -115,7 +118,7 @@ export class UpdateQueue {
   }
 
   /**
-   * Queues the staged updates. This needs one call of the kernel per turn, and more only when the section was
+   * Queues the staged updates. This needs one call of the kernel per turn, and more only when the staging section was
    * full.
    */
   flush(): void {
@@ -157,7 +160,7 @@ export class UpdateQueue {
     const isHeapFull = bytes > heapBytes - Math.floor(heapBytes / 4);
     const mayGrow = (entries > queue.capacity && queue.capacity < capacityMax) || (isHeapFull && heapBytes < heapMax);
     if (!mayGrow) return false;
-    // Both grow together, because each step copies the whole queue.
+    // Grow the entry capacity and the heap together, because each growth step copies the whole queue.
     const capacity = Math.max(queue.capacity, Math.min(capacityMax, GROWTH * entries));
     const heap = Math.max(heapBytes, Math.min(heapMax, GROWTH * bytes));
     queue.setArena(grownBroadcastQueueArena(queue.arena, { capacity, heapBytes: (heap + 7) & ~7 }));

@@ -12,19 +12,19 @@ import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
 
-/** Maximum number of newcomers that we ask at the same time. Updates about more are ignored. */
+/** Maximum number of newcomers that we ping at the same time. Updates about further newcomers are ignored. */
 export const VALIDATIONS_MAX = 1024;
 
-/** Pings to a newcomer that does not answer. */
+/** The number of pings sent to a newcomer that does not answer. */
 export const VALIDATION_PINGS = 2;
 
 /** The amortized cost of searches for a sender, in rows of the member table per datagram. */
 const ROWS_PER_DATAGRAM = 64;
 
 /**
- * The sender of a datagram, with the last engine that found a member there, and the change count of its table at that
- * time. The transport uses one object for all datagrams of a sender, so this cache serves nearly all lookups. A Map
- * lookup costs ten times as much.
+ * The address of a datagram's sender, with a lookup cache: the last engine that found a member at this address, and the
+ * change count of its table at that time. The transport uses one object for all datagrams of a sender, so this cache
+ * serves nearly all lookups. A Map lookup costs ten times as much.
  */
 interface Sender extends Address {
   memberOf?: number;
@@ -34,14 +34,14 @@ interface Sender extends Address {
 /** The number of engines that this thread has created. */
 let engines = 0;
 
-/** A newcomer that we have asked. */
+/** A newcomer that we have pinged. */
 interface Candidate {
   readonly to: Address;
   readonly ping: Uint8Array;
   /** Pings that we may still send. */
   pingsLeft: number;
   readonly name: Uint8Array;
-  /** The first alive message about it, and the latest. */
+  /** The first and the latest alive message about the newcomer. */
   readonly updates: Uint8Array[];
   isThere: boolean;
 }
@@ -63,7 +63,7 @@ export class AddressValidation {
   /** Newcomers by the number of our ping, and by their addresses. */
   readonly #asked = new Map<number, Candidate>();
   readonly #addresses = new Map<string, Candidate>();
-  /** Datagrams by unknown senders since the last search for one. */
+  /** The number of datagrams from unknown senders since we last searched the table for a sender. */
   #unsearched = 0;
 
   constructor(context: Context, membership: Membership, outbox: Outbox, sequences: Sequences) {
@@ -74,8 +74,8 @@ export class AddressValidation {
   }
 
   /**
-   * Refuses updates of newcomers in records [first, first + count), a datagram from `from`, unless a member
-   * sent it.
+   * Refuses updates about newcomers in the records [first, first + count), which are one datagram from `from`, unless a
+   * member sent it.
    */
   screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
@@ -116,7 +116,7 @@ export class AddressValidation {
     return members.slotAt(from) >= 0;
   }
 
-  /** The time for an answer is over, or the newcomer has just answered. */
+  /** Called when the time for an answer is over, or the newcomer has just answered. */
   onTimer(nowMs: number, seqNo: number): void {
     const candidate = this.#asked.get(seqNo);
     if (candidate === undefined) return;
@@ -141,7 +141,10 @@ export class AddressValidation {
     );
   }
 
-  /** Holds the update, and sends a ping once. Returns false when there is no space, or another name has the address. */
+  /**
+   * Holds back the update, and pings the newcomer once. Returns false when too many validations are running, or a
+   * newcomer with another name has the same address.
+   */
   #ask(nowMs: number, record: RecordView): boolean {
     const { config, self, timers } = this.#context;
     const to = record.address(config.address.port);

@@ -12,14 +12,14 @@ import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 
-/** We ask the other address this often before we conclude that nobody is there. */
+/** The number of times that we ping the other address before we conclude that nobody is there. */
 const ATTEMPTS = 3;
 /**
  * Some members may know a later incarnation of our previous process than the member that reported it. They would ignore
  * updates with a lower one, so we add this number.
  */
 const LATER_INCARNATIONS = 8;
-/** Delay before the other live process in a name conflict is probed again when we hear of it, ms. */
+/** When we hear again of the other live process in a name conflict, we probe it only after this delay, ms. */
 const ASK_AGAIN_MS = 30_000;
 
 /** The state of a claim. */
@@ -56,7 +56,7 @@ export class NameClaim implements Waiting {
   #stage: number = STAGE.settled;
   /** The other address at which our name is known. */
   #other: Address | undefined;
-  /** The highest incarnation that others know for it. */
+  /** The highest incarnation that others know for our name. */
   #incarnation = 0;
   #seqNo = 0;
   #token = 0;
@@ -79,12 +79,12 @@ export class NameClaim implements Waiting {
     this.#streamPing = streamPing;
   }
 
-  /** False while the other members connect our name with another process, living or gone. */
+  /** False while the other members associate our name with another process, living or gone. */
   get isOurs(): boolean {
     return this.#stage === STAGE.settled;
   }
 
-  /** A member knows our name at another address, as alive or as dead. */
+  /** Called when a member reports our name at another address, as alive or as dead. */
   onContested(nowMs: number, other: Address, incarnation: number, status: number): void {
     // hearsay accepts a dead member at any new address. memberlist reserves the name for the old address for
     // half a minute or longer.
@@ -99,8 +99,8 @@ export class NameClaim implements Waiting {
   }
 
   /**
-   * Calls back when nobody else uses our name, or when another process has it for good. Calls at once when
-   * this is already so.
+   * Calls back when the claim is decided: nobody else uses our name, or another process keeps it. Calls back at once if
+   * it is already decided.
    */
   whenDecided(nowMs: number, callback: (nowMs: number) => void): void {
     if (this.#isUndecided) this.#waiting.push(callback);
@@ -159,7 +159,7 @@ export class NameClaim implements Waiting {
     });
   }
 
-  /** Asks the other address once more. From the second time on, some members ask too. */
+  /** Pings the other address again. From the second attempt on, some members also ping it on our behalf. */
   #askAgain(nowMs: number): void {
     const other = this.#other as Address;
     this.#outbox.reserve(PING_BYTES_MAX);
@@ -195,7 +195,7 @@ export class NameClaim implements Waiting {
     return self.encodePing(out, at, this.#seqNo, self.name);
   }
 
-  /** Nobody is at the other address. */
+  /** Called when we have concluded that nobody is at the other address. */
   #end(nowMs: number): void {
     this.#stopAsking();
     this.#empty = this.#other;

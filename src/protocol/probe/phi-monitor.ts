@@ -59,7 +59,7 @@ export class PhiMonitor {
   readonly #membership: Membership;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
-  /** By slot. */
+  /** The watched members, by slot. */
   readonly #watches = new Map<number, Watch>();
   #tick = 0;
 
@@ -82,8 +82,7 @@ export class PhiMonitor {
   tick(nowMs: number, lateMs: number): void {
     const { config, members, stats, timers } = this.#context;
     timers.schedule(nowMs + config.probeIntervalMs, TIMER.probeTick, 0);
-    // We do not need the next member to probe. But at the end of the probe list, old dead members are
-    // removed.
+    // Call nextProbe() only for its side effect: at the end of the probe list, it removes old dead members.
     this.#membership.nextProbe(nowMs);
     this.#tick++;
     const ring = this.#ring();

@@ -38,9 +38,8 @@ export class ArrivalWindow {
   #lastMs: number;
 
   /**
-   * Assumes a first heartbeat at `nowMs`. The window starts with two intervals, a quarter below and a quarter
-   * above the expected one (as in Akka). So there is a dead declaration even about members that never send a
-   * heartbeat.
+   * Assumes a first heartbeat at `nowMs`. The window starts with two intervals, a quarter below and a quarter above the
+   * expected one (as in Akka). So even a member that never sends a heartbeat is eventually declared dead.
    */
   constructor(nowMs: number, expectedMs: number, size = PHI_WINDOW) {
     this.#intervals = new Float64Array(size);

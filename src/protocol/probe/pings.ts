@@ -21,7 +21,7 @@ export class Pings {
     this.#sequences = sequences;
   }
 
-  /** Only a process with this name answers. `flags` consists of SEND bits. */
+  /** Sends one ping. Only a process with this name answers it. `flags` consists of SEND bits. */
   send(nowMs: number, name: Uint8Array, to: Address, flags: number, report: PingReport): void {
     const { config, self, timers } = this.#context;
     const seqNo = this.#sequences.allocate({
@@ -37,7 +37,7 @@ export class Pings {
     outbox.commit(self.encodePing(outbox.bytes, outbox.top, seqNo, name), to, flags);
   }
 
-  /** The ack has come, or without `payload` the time for it is over. */
+  /** Ends a ping: its ack has arrived or, when `payload` is undefined, it has timed out. */
   end(nowMs: number, seqNo: number, payload?: Uint8Array): void {
     const ping = this.#running.get(seqNo);
     if (ping === undefined) return;

@@ -93,7 +93,7 @@ export class Responder {
     this.#sequences = sequences;
   }
 
-  /** `report` is called when a hearsay member that we do not know probes us. */
+  /** Sets the callback for when a hearsay member that we do not know probes us. */
   onUnknownPeer(report: UnknownPeerReport): void {
     this.#onUnknownPeer = report;
   }
@@ -125,7 +125,7 @@ export class Responder {
     return slot;
   }
 
-  /** `slot` is the result of hear(). */
+  /** Answers a ping. `slot` is the result of hear(). */
   answer(nowMs: number, record: RecordView, from: Address, slot: number): void {
     const { self } = this.#context;
     const { ext, number: seqNo } = record;
@@ -157,8 +157,9 @@ export class Responder {
   }
 
   /**
-   * A member that we list as dead or left pings us. It may not know that, or we have missed its refutation.
-   * Without this we would learn that it is alive only with an exchange of state, up to a minute later.
+   * Notifies a member that has pinged us although we list it as dead or left. It may not know its status, or we have
+   * missed its refutation. Without this we would learn that it is alive only with an exchange of state, up to a minute
+   * later.
    */
   #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
@@ -204,7 +205,7 @@ export class Responder {
       const delayMs = indirectNackMs(this.#context, members.find(record.name));
       probe.nackToken = timers.schedule(nowMs + delayMs, TIMER.indirectNack, probe.seqNo);
     }
-    // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
+    // Wait longer than memberlist does: a late ack is still useful while the requester may be waiting.
     const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
     probe.endToken = timers.schedule(nowMs + ttlMs, TIMER.indirectEnd, probe.seqNo);
     const outbox = this.#outbox;
@@ -215,7 +216,10 @@ export class Responder {
     outbox.commit(end, target, this.#piggyback(record.name));
   }
 
-  /** Pings the target over a stream too. The nack waits for that, and says if the connection was refused. */
+  /**
+   * Pings the target over a stream too. The nack is delayed until the outcome is known, and reports whether the
+   * connection was refused.
+   */
   #tryConnection(nowMs: number, probe: IndirectProbe, ping: Uint8Array): void {
     const { config, timers } = this.#context;
     if (config.disableTcpPings || this.#connecting >= CRASH_STREAMS_MAX) return;
@@ -229,14 +233,14 @@ export class Responder {
     });
   }
 
-  /** True when we know this member, but at another address, and no member is at this one. */
+  /** True when we know this member at a different address, and no member has the given address. */
   #isElsewhere(name: Uint8Array, address: Address): boolean {
     return this.#context.members.find(name) >= 0 && !this.#gate.isMember(name, address);
   }
 
   /**
-   * The asker has a wrong address of a member. Say at once that we do not hear the member there. Otherwise
-   * the asker would blame itself for the silence, and keep the address for ever.
+   * Sends a nack at once, because the asker has a wrong address for the member. Otherwise the asker would blame itself
+   * for the silence, and keep the address for ever.
    */
   #denyAddress(record: RecordView, asker: Asker): void {
     const { stats } = this.#context;
@@ -258,10 +262,7 @@ export class Responder {
     this.endIndirectProbe(probe.seqNo);
   }
 
-  /**
-   * Most of the probe timeout is over without an ack. Send the nack now, while the other member still counts
-   * it.
-   */
+  /** Sends the nack when most of the probe timeout has passed without an ack, while the requester still counts it. */
   sendNack(seqNo: number, evidence = 0): void {
     const probe = this.#probes.get(seqNo);
     if (probe === undefined) return;
@@ -274,8 +275,8 @@ export class Responder {
   }
 
   /**
-   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors;
-   * another one would see each as a new message.
+   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors; any other
+   * member would see each retransmission as a new message.
    */
   #piggyback(name: Uint8Array): number {
     const { members } = this.#context;

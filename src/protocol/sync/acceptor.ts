@@ -93,9 +93,9 @@ export class Acceptor {
   }
 
   /**
-   * The member that a stream names as its sender, whatever its source address: NAT and routing change addresses, and
-   * anybody who may open streams could join anyway. A stream without a name, as memberlist sends it, belongs to the
-   * only member with its IP. '' when there is no such member.
+   * Returns the member that a stream names as its sender. The source address is not checked, because NAT and routing
+   * change addresses, and anybody who may open streams could join anyway. A stream without a name, as memberlist sends
+   * it, belongs to the only member with its IP. '' when there is no such member.
    */
   #sender(claimed: Uint8Array, from: Address): string {
     const { members, timers } = this.#context;

@@ -20,9 +20,12 @@ import { digestSummary, keyDigest, matchedSlots, setNames, unmatchedNames } from
 import { slotEnd } from '../table/table-fields.ts';
 import { type MergedRows, SyncRows } from './sync-rows.ts';
 
-/** With fewer members it is cheaper to send everything than to find the differences. */
+/** Below this number of members it is cheaper to send all rows than to find the differences with a sketch. */
 const SKETCH_MEMBERS_MIN = 17;
-/** A member that differs counts as one item on each side. A sketch for fewer than ten members saves nothing. */
+/**
+ * The smallest number of items that a sketch is sized for. A member that differs counts as one item on each side, and a
+ * sketch for fewer than ten members saves nothing.
+ */
 const ITEMS_MIN = 20;
 /**
  * Sketch cells per item, and spare cells. With each item hashed to four cells, one sketch in a thousand cannot be
@@ -35,18 +38,18 @@ const RANGE_BITS = 8;
 const LIST_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
-/** Members of a larger table that get new hashes in one turn. */
+/** The number of rows of a larger table that are hashed in one turn: in the first turn, and at most. */
 const STEP_ROWS = { first: 2048, most: 8192 } as const;
-/** Rows with long names or metadata take ten times as long. Then each step is as short as this. */
+/** The number of rows hashed per turn when names or metadata are long. Such rows take ten times as long. */
 const LONG_STEP_ROWS = 1024;
-/** An exchange that has made no progress during this many turns of other exchanges has lost its stream. */
+/** An exchange that makes no progress while other exchanges take this many turns is assumed to have lost its stream. */
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 /** Maximum number of addresses that are remembered for a full exchange next time. */
 const DISTRUSTED_MAX = 1024;
 
-/** A message that is being made. All of them have the same shape, which V8 handles much faster. */
+/** A message under construction. All drafts have the same object shape, which V8 handles much faster. */
 type Draft = { -readonly [Field in keyof SyncMessage]: SyncMessage[Field] };
 
 /** A list of joins that is sent to several members. */
@@ -55,8 +58,8 @@ export interface Announcement {
   readonly salt: number;
   readonly batch: Uint32Array;
   /**
-   * The first message of each exchange: a description of our table, and the rows of the join burst. By
-   * SYNC_VERSION; each is written when the first exchange in that version begins.
+   * The first message of each exchange: a description of our table, and the rows of the join burst. There is one per
+   * SYNC_VERSION, written when the first exchange in that version begins.
    */
   readonly openings: Map<number, Uint8Array>;
 }
@@ -94,8 +97,8 @@ const uses = new WeakMap<Digest, DigestUse>();
  * rows go through the member table, as in a full exchange, so the same rules apply to changes in the
  * meantime.
  *
- * The size of a sketch follows the largest recent difference, halved after each smaller one. After a failure, k equal
- * ranges of n give an estimate of -n ln(k/n).
+ * The size of a sketch follows the largest recent difference, halved after each smaller one. After a failure, the
+ * difference is estimated as -n ln(k/n), where k of the n range sums are equal.
  *
  * Each message carries the hash key, and all adopt the smallest, so hashes can be cached. The salt is new in each
  * exchange, so a collision does not repeat.
@@ -108,7 +111,7 @@ export class DeltaSync {
   readonly #streams: Streams;
   readonly #rows: SyncRows;
   /**
-   * The smallest key that we have heard of. So all members end up with the same key and can keep their
+   * The hash key: the smallest one that we have heard of. So all members end up with the same key and can keep their
    * hashes. It never leaves the cluster.
    */
   #key: Uint32Array;
@@ -257,7 +260,7 @@ export class DeltaSync {
     const found = this.#readSketch(theirs);
     if (found !== undefined) return yield* this.#differing(message, found, theirs.wants, merged);
     const estimate = this.#estimateOf(theirs);
-    // Half of all items differ: a sketch that is large enough costs about as much as the rows that it saves.
+    // When half of all items differ, a sketch that is large enough costs about as much as the rows that it saves.
     const isTooMany = estimate > Math.max(message.items, theirs.items);
     const { digest } = this.#context.kernels.sync;
     if (theirs.cells === 0 || isTooMany || cellsFor(estimate) > digest.cellCapacity)
@@ -279,13 +282,13 @@ export class DeltaSync {
       return yield* found === undefined ? this.#allRows(hashed) : this.#differing(hashed, found, wants, merged);
     }
     const unheard = has(SYNC_PART.wantsAll) ? yield* this.#rows.unheard(merged.heard) : NO_WORDS;
-    // Each step may go through a hundred thousand rows.
+    // Yield first, because each step may go through a hundred thousand rows.
     if (unheard.length > HASHED_ROWS) yield;
     if (wants.length > 0) yield* this.#hashInTurns(conversation);
     const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
     const slots = this.#rows.union(merged.better, unheard, wanted);
-    // Nothing to send: what they asked for is gone by now, or they sent the last message. But an initiator
-    // that waits still gets an answer.
+    // There is nothing to send: the rows that the peer asked for are gone by now, or its message was the last one. But
+    // an initiator that waits still gets an answer.
     if (slots.length === 0 && theirs.step !== 3) return undefined;
     if (slots.length > HASHED_ROWS) yield;
     message.parts = slots.length === 0 ? SYNC_PART.last : SYNC_PART.rows | SYNC_PART.last;
@@ -294,8 +297,8 @@ export class DeltaSync {
   }
 
   /**
-   * A message with the rows of the first `found` names in the digest, the rows that they asked for, and those
-   * that we know better. It also lists the names that we do not have.
+   * Builds a message with the rows of the first `found` names in the digest, the rows that the peer asked for, and the
+   * rows of which we have a newer version. It also lists the names that we do not have.
    */
   *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): SlicedTask<SyncMessage> {
     const { digest } = this.#context.kernels.sync;
@@ -308,7 +311,7 @@ export class DeltaSync {
     return message;
   }
 
-  /** Slots of the first `found` names in the digest, and of the names that they asked for. */
+  /** Slots of the first `found` names in the digest, and of the names that the peer asked for. */
   #matching(found: number, wants: Uint32Array): Uint32Array {
     const { digest } = this.#context.kernels.sync;
     const names = Math.min(found + wants.length, digest.nameCapacity);
@@ -316,7 +319,7 @@ export class DeltaSync {
     return matchedSlots(digest, digest.match(names));
   }
 
-  /** A message with all our rows. They answer with the rows that are missing in it. */
+  /** Builds a message with all our rows. The peer answers with the rows that are missing from it. */
   *#allRows(message: Draft): SlicedTask<SyncMessage> {
     this.#context.stats.syncsWhole++;
     this.#updateEstimate(ITEMS_MIN);
@@ -327,8 +330,8 @@ export class DeltaSync {
   }
 
   /**
-   * Reads their sketch. Returns the number of differing items, whose names are then in the digest; undefined
-   * when the sketch cannot be read.
+   * Reads the peer's sketch. Returns the number of differing items, whose names are then in the digest; undefined when
+   * the sketch cannot be read.
    */
   #readSketch(theirs: SyncMessage): number | undefined {
     const { digest } = this.#context.kernels.sync;
@@ -339,8 +342,8 @@ export class DeltaSync {
   }
 
   /**
-   * Estimates how many items differ from the number of range sums that differ. Each differing member is an
-   * item on both sides.
+   * Estimates the number of differing items, based on how many range sums differ. Each differing member is an item on
+   * both sides.
    */
   #estimateOf(theirs: SyncMessage): number {
     const { digest } = this.#context.kernels.sync;
@@ -350,8 +353,8 @@ export class DeltaSync {
     const count = digest.rangeSums(rangeBits);
     let different = 0;
     for (let i = 0; i < count; i++) if (digest.u8[digest.rangesOffset + 8 * i] !== ranges[i]) different++;
-    // Only the lowest byte of each sum is compared, and for one differing range in 256 it is equal. When all
-    // ranges differ, no estimate is possible: take a number that is probably too large.
+    // Only the lowest byte of each sum is compared, so 1 in 256 differing ranges looks equal. When all ranges differ,
+    // no estimate is possible: take a number that is probably too large.
     const part = Math.min(1 - 0.5 / count, ((different / count) * 256) / 255);
     return Math.max(fewest, Math.ceil(-count * Math.log(1 - part) * (part === 1 - 0.5 / count ? 4 : 2.2)));
   }
@@ -399,8 +402,9 @@ export class DeltaSync {
   }
 
   /**
-   * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table is
-   * compared in a later turn. Other exchanges wait meanwhile, because they may have another key.
+   * Hashes the table in several turns. The hash of a name is cached until the hash key changes, so each turn needs to
+   * calculate only some new hashes. A large table is compared in a later turn. Other exchanges wait meanwhile, because
+   * they may use another hash key.
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;
@@ -412,7 +416,7 @@ export class DeltaSync {
     }
     for (let use = uses.get(sync.digest); use && use.turnsLeft-- > 0; use = uses.get(sync.digest)) yield;
     for (let rows = 0; rows < rowTop; ) {
-      // The first steps are short, because V8 may not have compiled the hashes yet.
+      // The first steps are short, because V8 may not have compiled the hash functions yet.
       rows += hasLongRows ? LONG_STEP_ROWS : Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
       this.#hash(conversation, rows);
       uses.set(sync.digest, { conversation, turnsLeft: WAIT_TURNS_MAX });
@@ -433,7 +437,7 @@ export class DeltaSync {
     uses.delete(digest);
   }
 
-  /** Uses their key from now on if it is smaller than ours. */
+  /** Uses the peer's hash key from now on if it is smaller than ours. */
   #adoptKey(key: Uint32Array): void {
     for (let i = 3; i >= 0; i--) {
       const theirs = key[i] as number;

@@ -6,7 +6,7 @@ import { mixBits } from '../../util/hash.ts';
  */
 export class KeySet {
   readonly #salt: number;
-  /** Each key plus 1, or 0. At most half of the places are used. */
+  /** The hash table. Each entry is a key plus 1, or 0 when empty. It is at most half full. */
   readonly #places: Float64Array;
   size = 0;
 

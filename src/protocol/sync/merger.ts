@@ -22,7 +22,7 @@ import { VersionCheck } from './versions.ts';
 const TURN_POINTS = 1000;
 /**
  * The points per turn for merging the answer to a request of ours. That is usually a join, which somebody waits for.
- * With short turns the pauses would take as long as the work, and on a busy machine three times as long.
+ * With short turns, the pauses between them would take as long as the work, and on a busy machine three times as long.
  */
 const OWN_TURN_POINTS = 5000;
 /** Cost of reading a node state, and of writing it into the table. */
@@ -39,10 +39,10 @@ const APPLY_NODES = 160;
  */
 const CALL_BYTES = 256 * 1024;
 const POINT_BYTES = 256;
-/** Reserve for node states that are longer than the others. */
+/** Extra bytes that are copied in case some node states are longer than average. */
 const NODE_BYTES = 1024;
 /**
- * Bytes of the messages that wait to be merged. Further messages are refused, but the first one is always
+ * Maximum total bytes of the messages that wait to be merged. Further messages are refused, but the first one is always
  * accepted.
  */
 export const WAITING_BYTES_MAX = 64 * 1048576;
@@ -55,8 +55,8 @@ export type MergeReport = (nowMs: number, problem: string | undefined) => void;
 type FilterMembers = Parameters<MergeFilter>[0][number][];
 
 /**
- * Answers to our own requests come first, then short lists, then long ones. Otherwise anybody could delay a
- * join with long lists.
+ * The priorities of waiting lists. Answers to our own requests come first, then short lists, then long ones. Otherwise
+ * anybody could delay a join with long lists.
  */
 const RANK = { ours: 0, short: 1, long: 2 } as const;
 
@@ -106,8 +106,8 @@ export class Merger {
   }
 
   /**
-   * Merges the node states of a push/pull, then calls `report`. Does so at once when the list is short and no
-   * other waits. Do not change `message` until then. `isOurs`: it answers a request of ours.
+   * Merges the node states of a push/pull, then calls `report`. Does so at once when the list is short and no other
+   * list is waiting. Do not change `message` until then. `isOurs`: it answers a request of ours.
    */
   start(
     nowMs: number,
@@ -142,7 +142,8 @@ export class Merger {
     });
     this.#waitingBytes += message.length;
     if (this.#jobs.length > 1) return;
-    // A member that sends a long list has often just asked for ours, which was enough work for one turn.
+    // Start in a later turn: a member that sends a long list has often just asked for ours, which was enough work for
+    // this turn.
     if (head.nodes > CHECK_NODES && !isOurs) timers.schedule(nowMs + PAUSE_MS, TIMER.mergeTurn, 0);
     else this.run(nowMs);
   }
@@ -205,7 +206,7 @@ export class Merger {
       if (left <= 0) return 0;
       const { at } = job;
       indexed = this.#index(job, APPLY_NODES);
-      // It was readable before, so somebody has changed it.
+      // The list was readable during the check, so the caller must have changed it since.
       if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state was changed while it was merged');
       left -= Math.max(this.#apply(nowMs, job, indexed), (job.at - at) / POINT_BYTES);
     }
@@ -273,8 +274,8 @@ export class Merger {
     const rest = job.states.length - job.at;
     const usual = 1.25 * (rest / job.left);
     let nodes = Math.min(job.left, limit, Math.max(1, Math.floor(CALL_BYTES / usual)));
-    // Copy the usual length of this many node states, and more when that was too little. When they are
-    // too long for one call, take fewer of them.
+    // Copy as many bytes as this many node states usually need, and more if that was too little. When they are too long
+    // for one call, take fewer of them.
     for (let length = Math.ceil(nodes * usual) + NODE_BYTES; ; length *= 2) {
       const taken = Math.min(length, rest, CALL_BYTES);
       if (codec.inboxBytes < taken || codec.recordCapacity < nodes) {

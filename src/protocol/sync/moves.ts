@@ -5,7 +5,7 @@ import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
-/** Maximum number of moves that are checked at the same time. Anybody can report one. */
+/** Maximum number of moves that are checked at the same time. It is limited because anybody can report a move. */
 export const MOVE_CHECKS_MAX = 3;
 /** Unanswered pings to the old address before we believe that nobody is there. */
 const PINGS = 3;
@@ -29,7 +29,7 @@ export class Moves {
     this.#pushPull = pushPull;
   }
 
-  /** The member at `slot` is reported at `other` with a higher incarnation than we know. */
+  /** Checks a report that the member at `slot` is at the address `other`, with a higher incarnation than we know. */
   check(nowMs: number, slot: number, other: Address): void {
     const { members } = this.#context;
     if (this.#checking.size >= MOVE_CHECKS_MAX || this.#checking.has(slot) || !members.isUsed(slot)) return;

@@ -21,7 +21,7 @@ import { type MergeReport, Merger } from './merger.ts';
 import { StateDraft } from './state-draft.ts';
 
 const NO_BYTES = new Uint8Array(0);
-/** Replaces the protocol period when there are no probes. */
+/** The period on which early exchanges are based when probing is off, in place of the protocol period, ms. */
 const EARLY_PERIOD_MS = 1000;
 /**
  * Number of additional exchanges after a join burst: about 2, 6 and 14 periods later, if none
@@ -29,16 +29,19 @@ const EARLY_PERIOD_MS = 1000;
  */
 const REPAIR_EXCHANGES = 3;
 /**
- * Number of failed exchanges after a join burst that are repeated at once. When half of the members are gone,
- * one member in a thousand needs more.
+ * Number of failed exchanges after a join burst that are repeated at once. When half of the members are gone, one
+ * member in a thousand needs more retries.
  */
 const RETRIES = 10;
-/** While timers are late, an exchange is postponed at most this often, and a regular one for this long, ms. */
+/**
+ * While timers are late, an exchange is postponed at most SHED_MAX times in a row. A regular exchange is postponed by
+ * the second value each time, ms.
+ */
 const SHED_MAX = 10;
 const SHED_PAUSE_MS = 5000;
 /** While we wait for the list of a join burst, an exchange is postponed by one to two times this, ms. */
 const AWAITED_MS = 5000;
-/** The first exchange after the loss of such a list comes after one to two times this, ms. */
+/** When such a list is lost, the first exchange follows after one to two times this delay, ms. */
 const LIST_LOST_MS = 2000;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
@@ -118,11 +121,14 @@ export class PushPull {
     this.#exchangeWithAnyone(nowMs, () => {});
   }
 
-  /** A join worked. Some exchanges follow soon, as long as they bring new members (protocol §14.2). */
+  /**
+   * Called after a successful join. It plans some early exchanges, which continue as long as they bring new members
+   * (protocol §14.2).
+   */
   onJoined(nowMs: number): void {
     this.hasJoined = true;
     this.#earlyStep = 0;
-    // Otherwise an exchange is planned already.
+    // If we expect a list and the early timer is set, an exchange is already planned.
     if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
@@ -143,8 +149,8 @@ export class PushPull {
     this.#earlyStep++;
     if (isInsisting) {
       this.#forcedExchanges--;
-      // Plan the next one now and not at the end of this exchange: a dead machine does not even refuse a
-      // connection.
+      // Plan the next exchange now and not when this one ends, which may take until its timeout: a dead machine does
+      // not even refuse a connection.
       this.#scheduleEarly(nowMs);
     }
     this.#exchangeWithAnyone(nowMs, (atMs, error, aliveBefore) => {
@@ -166,7 +172,7 @@ export class PushPull {
       const learned = members.aliveCount - aliveBefore;
       if (learned === 0 || (learned < 0 && !isInsisting)) return;
       if (learned < 0) {
-        // This member knew of failures, so the next one may know of more. Plan one more exchange, even if it
+        // This member knew of failures, so the next member may know of more. Plan one more exchange, even if this one
         // brings nothing.
         this.#forcedExchanges++;
         this.#earlyStep = 0;
@@ -197,14 +203,14 @@ export class PushPull {
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
 
-  /** The list that we awaited will not come, so ask others soon. */
+  /** Plans exchanges with other members soon, because the join list that we awaited will not come. */
   planWithoutList(nowMs: number): void {
     this.planRepairExchanges(nowMs, LIST_LOST_MS);
   }
 
   /** Schedules one exchange for after a join burst that a list has announced. */
   planAfterList(nowMs: number): void {
-    // It must come before the regular one, which is skipped meanwhile.
+    // This exchange must come before the next regular exchange, which is skipped while it is planned.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
     this.planRepairExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
   }
@@ -234,7 +240,8 @@ export class PushPull {
       this.exchangeWith(nowMs, slot, report);
       return;
     }
-    // Our list was lost. Without keys, a member that does not know us refuses a delta exchange.
+    // The join list that should have announced us was lost. Use a full exchange, because without encryption keys, a
+    // member that does not know us refuses a delta exchange.
     this.exchange(nowMs, members.address(slot), false, (atMs, error, aliveBefore) => {
       if (error === undefined) joinBurst.onAnnounced();
       report(atMs, error, aliveBefore);
@@ -270,7 +277,7 @@ export class PushPull {
     );
   }
 
-  /** `report` is called for members with which we have exchanged state. */
+  /** Sets the callback for each member with which we have exchanged state. */
   onExchanged(report: (nowMs: number, slot: number, isJoin: boolean) => void): void {
     this.#onExchanged = report;
   }
@@ -386,8 +393,8 @@ export class PushPull {
 }
 
 /**
- * SOURCE of a received state. When a member joins a cluster alone, the members of the cluster announce
- * themselves.
+ * SOURCE of a received state. When a single member joins a cluster, it need not announce the cluster's members, which
+ * announce themselves.
  */
 function sourceOf(join: boolean, hasCompany: boolean): number {
   if (!join) return SOURCE.exchange;

@@ -26,8 +26,8 @@ export class Reconnect {
   readonly #pings: Pings;
   readonly #pushPull: PushPull;
   /**
-   * When the running join began. After a partition hundreds answer, and one join connects us with all of
-   * them.
+   * When the running join began. After a partition hundreds of members answer our pings, and one join connects us with
+   * all of them.
    */
   #joiningMs = LONG_AGO_MS;
   #recalledMs = LONG_AGO_MS;
@@ -58,8 +58,8 @@ export class Reconnect {
   }
 
   /**
-   * A member that we do not know has probed us by name. If we have joined nobody, we are a seed that has
-   * restarted before its failure was detected, and its cluster has no reason to look for us.
+   * Called when a member that we do not know has probed us by name. If we have joined nobody, we are a seed node that
+   * restarted before its failure was detected. The old cluster then has no reason to look for us, so we rejoin it.
    */
   onUnknownPeer(nowMs: number, name: Uint8Array, address: Address): void {
     if (this.#pushPull.hasJoined || name.length === 0 || nowMs - this.#recalledMs < RECALL_MS) return;

@@ -8,15 +8,18 @@ import { encodedBlock, selectRows } from '../table/sync-fields.ts';
 /** Maximum number of rows of one block. */
 export const BLOCK_ROWS = 8192;
 
-/** A block of rows of the member table. `used`: how many slots are done; with 0, not even one row fits. */
+/**
+ * A block of rows of the member table. `used` is the number of slots that were encoded; 0 means that not even one row
+ * fits.
+ */
 export interface RowBlock {
   readonly used: number;
   readonly bytes: Uint8Array;
 }
 
 /**
- * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. `withStarts`: the
- * reader understands the starts of members.
+ * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. `withStarts`: the reader
+ * understands the start times of members.
  */
 export function encodeBlock(
   { sync: { delta }, table }: EngineKernels,

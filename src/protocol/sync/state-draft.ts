@@ -12,16 +12,19 @@ const SLOTS_PER_TURN = 2048;
  * members.
  */
 const HEADER_BYTES_MAX = 64;
-/** LZW makes random bytes up to half longer, and a reader with keys takes at most 20 MiB. */
+/**
+ * The size limit of a state before compression. LZW can expand random bytes by up to 50 %, and a reader that uses
+ * encryption accepts at most 20 MiB.
+ */
 export const STATE_BYTES_MAX = 13 * 1048576;
-/** Reserve when the buffer grows, relative to the estimate from the members written so far. */
+/** When the buffer grows, its new size is this factor times the size estimated from the members written so far. */
 const SPARE = 1.1;
 
 /**
- * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred
- * thousand members. Each member is written as it is at that moment. Members that probably do not exist are
- * left out, because a new member could not recognize them. If the table is too large for any reader, the
- * message contains as many members as fit.
+ * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred thousand
+ * members. Each member is written as it is at that moment. Members that probably do not exist are left out, because a
+ * new member could not tell them from real ones. If the table is too large for any reader, the message contains as many
+ * members as fit.
  */
 export class StateDraft {
   readonly #table: MemberTable;
@@ -32,7 +35,7 @@ export class StateDraft {
   readonly #batch: JoinBatch | undefined;
   readonly #changeCount: number;
   readonly #ownUserState: Uint8Array;
-  /** Limit without the user state. */
+  /** The size limit of the message without the user state, bytes. */
   readonly #bytesMax: number;
   #out: Uint8Array = new Uint8Array(0);
   #at = HEADER_BYTES_MAX;

@@ -13,8 +13,8 @@ import { KeySet } from './key-set.ts';
 import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
 
 /**
- * If we missed only a few rows, others may have missed them too, so we pass them on. Above this number the
- * update is on its way to everybody anyway.
+ * If we missed at most this many rows, others may have missed them too, so we pass them on. If we missed more, they are
+ * on their way to everybody anyway.
  */
 const FEW_ROWS = 32;
 /** Rows per call of the kernel. */
@@ -30,7 +30,7 @@ const ROW_CHANGES = 1 / 16;
 const TURN_SLOTS = 16_384;
 /** Bytes of blocks that are written in one turn. */
 const TURN_BYTES = 128 * 1024;
-/** Reserve in a message for everything except rows, and for the lengths of the blocks. */
+/** Bytes reserved in a message for everything except rows, including the lengths of the blocks. */
 const OTHER_BYTES = 262_144;
 const BLOCK_HEAD_BYTES = 5;
 
@@ -126,7 +126,9 @@ export class SyncRows {
     return { problem: undefined, rows: total };
   }
 
-  /** `total` is the number of rows in all blocks. `better` and `heard` are added to (MergedRows). */
+  /**
+   * Applies the rows. `total` is the number of rows in all blocks. It appends to `better` and `heard` (see MergedRows).
+   */
   *#apply(
     block: Uint8Array,
     source: number,
@@ -153,7 +155,7 @@ export class SyncRows {
       const following = total - heard.length - count;
       changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;
       if (this.#membership.listedCount === count) {
-        // We knew none of them, so we know nothing better.
+        // All these members were new to us, so we have no newer rows about them.
         for (const run of this.#membership.listed) heard.push(...run);
         continue;
       }
@@ -206,7 +208,7 @@ export class SyncRows {
     const said = record.status;
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
-    // From a push/pull, a dead member only becomes suspected here (protocol §7.6). If both sides know a
+    // A member that a push/pull reports as dead only becomes suspected here (protocol §7.6). If both sides know a
     // member as gone, neither has anything new.
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;

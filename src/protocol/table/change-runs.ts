@@ -15,13 +15,15 @@ function headOf(kind: number, prevStatus: number, flags: number): number {
 
 const OWN_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
-/** A member joins, and nothing else follows from it. The statuses dead and left share the bit of dead. */
+/**
+ * Selects joins that have no other consequences. One mask covers both dead and left, because both have the bit of dead.
+ */
 export const JOINS: RunKind = {
   mask: headOf(255, STATUS.dead, OWN_EFFECTS),
   value: headOf(CHANGE_KIND.alive, STATUS.dead, 0),
 };
 
-/** A living member has new metadata, and nothing else follows from it. */
+/** Selects metadata changes of living members that have no other consequences. */
 export const UPDATES: RunKind = {
   mask: headOf(255, 255, OWN_EFFECTS | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged),
   value: headOf(CHANGE_KIND.alive, STATUS.alive, CHANGE_FLAG.metaChanged),

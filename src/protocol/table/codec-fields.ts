@@ -2,7 +2,7 @@
 import type { PacketCodec } from '../../kernels/contract.ts';
 import { CODEC, PACKET } from '../../kernels/layout.ts';
 
-/** The datagram after the last one that index() has read. */
+/** The index of the first datagram that index() has not read yet. */
 export function packetsRead(codec: PacketCodec): number {
   return codec.u32[CODEC.packetsRead >>> 2] as number;
 }
@@ -28,7 +28,7 @@ export function addPacket(codec: PacketCodec, packet: number, top: number, lengt
   setInboxLength(codec, top + length);
 }
 
-/** Negative for a rejected datagram: -REJECT. */
+/** The codec's result for a datagram. It is -REJECT for a rejected datagram. */
 export function packetResult(codec: PacketCodec, packet: number): number {
   return (codec.u32[wordOf(codec, packet, PACKET.result)] as number) | 0;
 }
@@ -37,7 +37,7 @@ export function packetLength(codec: PacketCodec, packet: number): number {
   return codec.u32[wordOf(codec, packet, PACKET.length)] as number;
 }
 
-/** A view, valid until the inbox is filled again. */
+/** The bytes of a datagram, as a view that is valid until the inbox is filled again. */
 export function packetBytes(codec: PacketCodec, packet: number): Uint8Array {
   const offset = codec.u32[wordOf(codec, packet, PACKET.offset)] as number;
   return codec.u8.subarray(offset, offset + packetLength(codec, packet));

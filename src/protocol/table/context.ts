@@ -36,11 +36,11 @@ export interface Context {
   readonly reachability: Reachability;
   readonly stats: EngineStats;
   readonly updateMemory: UpdateMemory;
-  /** Of the state that layers share, by its id. Ring neighbours compare them. */
+  /** The checksums of the state that layers share, by checksum id. Ring neighbours compare them. */
   readonly checksums: Map<number, number>;
   readonly farthest: FarthestMember;
   readonly suspicionLog: SuspicionLog;
-  /** undefined for a member without a zone. */
+  /** The traffic counters for other zones. undefined for a member without a zone. */
   readonly zoneTraffic: ZoneTraffic | undefined;
   /** Sender of the last rejected packet or stream, by REJECT code. */
   readonly rejectedFrom: (Address | undefined)[];

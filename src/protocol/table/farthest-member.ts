@@ -1,7 +1,7 @@
 import { STATUS } from '../../wire/constants.ts';
 import type { TableView } from './table-view.ts';
 
-/** Longer round trips count as this long, ms. So a member that delays its acks cannot stop detection. */
+/** The cap on a measured round trip, ms, so that a member that delays its acks cannot stop failure detection. */
 const ROUND_TRIP_MAX_MS = 1000;
 /** After this many long round trips in a row, distance is the cause, and not a busy moment. */
 const LASTING_SAMPLES = 8;
@@ -27,7 +27,7 @@ export class FarthestMember {
     this.#nearMs = nearMs;
   }
 
-  /** -1 when all living members are near. */
+  /** The slot of the farthest member, -1 when all living members are near. */
   get slot(): number {
     const slot = this.#slot;
     if (slot < 0) return slot;
@@ -36,7 +36,7 @@ export class FarthestMember {
     return isLiving ? slot : -1;
   }
 
-  /** The member and its round trip, once that has stayed long. */
+  /** The farthest member and its round trip, once the round trip has stayed long for LASTING_SAMPLES samples. */
   get lasting(): { readonly name: string; readonly roundTripMs: number } | undefined {
     if (this.#samples < LASTING_SAMPLES || this.slot < 0) return undefined;
     return { name: this.#members.name(this.#slot), roundTripMs: this.#confirmedMs };
@@ -48,7 +48,7 @@ export class FarthestMember {
     return slot === this.#slot ? this.#latestMs : this.#confirmedMs;
   }
 
-  /** A member has answered a ping itself, after this time. */
+  /** Records that a member has answered a ping directly, after `tookMs`. */
   note(slot: number, tookMs: number): void {
     const ms = Math.min(tookMs, ROUND_TRIP_MAX_MS);
     if (ms <= this.#nearMs) {

@@ -46,7 +46,7 @@ export class NameTexts {
     if (known !== undefined && this.#isSame(known, id)) return known;
     const bytes = names.bytes(id);
     const text = textOf(bytes);
-    // Only ASCII has as many characters as bytes. Other texts cannot be compared byte by byte.
+    // Cache only ASCII names, which have one character per byte. Other texts cannot be compared byte by byte.
     keep(this.#known, id, text.length === bytes.length ? text : undefined);
     return text;
   }
@@ -67,14 +67,14 @@ export class NameTexts {
   }
 }
 
-/** `text` must be ASCII. */
+/** True when the bytes spell `text`, which must be ASCII. */
 function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): boolean {
   if (length !== text.length) return false;
   for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== text.charCodeAt(i)) return false;
   return true;
 }
 
-/** Data of a member that engines need often. Shared: do not change it. */
+/** Data of a member that engines need often. The object is shared, so do not change it. */
 export interface MemberAttributes {
   readonly address: Address;
   readonly vsn: readonly number[];
@@ -130,7 +130,7 @@ export class Profiles {
     return made;
   }
 
-  /** Nearly all members have the same versions, and share one list. */
+  /** Reads the versions. Nearly all members have the same versions, so they share one array. */
   #vsnAt(u8: Uint8Array, at: number): readonly number[] {
     const last = this.#lastVsn;
     let isSame = last.length === VSN_BYTES;

@@ -22,8 +22,8 @@ const SETTLING_MS = 10_000;
  */
 export const EXPECTED_MS = 40_000;
 /**
- * Added to that time for each member that is served first, ms, for up to MEMBERS_MAX of them. Otherwise a
- * host with thousands of members would get all their requests while it is still sending lists.
+ * Added to EXPECTED_MS for each member that gets its list before us, ms, for up to MEMBERS_MAX members. Otherwise a
+ * machine with thousands of members would get all their requests while it is still sending lists.
  */
 const MEMBER_MS = 20;
 const MEMBERS_MAX = 10_000;
@@ -49,7 +49,7 @@ export interface JoinBurstListener {
 
 /** The state of a join burst. Members of every profile have it, because they all receive lists. */
 export class JoinBurst {
-  /** Until this time others send us lists. */
+  /** The time until which we expect other members to send us join lists. */
   expectedMs = Number.NEGATIVE_INFINITY;
   /** What our next list will contain. The fast profile sets it. */
   batch: JoinBatch | undefined;
@@ -72,12 +72,12 @@ export class JoinBurst {
     return this.#isBatched ? BURST.batched : BURST.settling;
   }
 
-  /** We joined in a burst, and neither a list nor an exchange has made us known to the others. */
+  /** True when we joined in a burst, and neither a list nor an exchange has made us known to the others. */
   get isUnannounced(): boolean {
     return this.#from !== undefined;
   }
 
-  /** A member other than the one we joined through has our state, and gossips about us. */
+  /** Call this when a member other than the one we joined through has our state, and gossips about us. */
   onAnnounced(): void {
     this.#from = undefined;
   }
@@ -87,19 +87,22 @@ export class JoinBurst {
     return this.#from !== undefined && nowMs < this.expectedMs ? this.#members.slotAt(this.#from) : -1;
   }
 
-  /** Members are joining at a high rate. `isBatched`: this cluster spreads them as lists. */
+  /** Extends the burst, because members are joining at a high rate. `isBatched`: this cluster spreads them as lists. */
   extend(nowMs: number, isBatched: boolean): void {
     this.#settledMs = nowMs + SETTLING_MS;
     this.#isBatched = isBatched;
   }
 
-  /** We have joined through the member at this address, after `before` others of its batch. */
+  /**
+   * Starts waiting for the list of the member at this address, through which we have joined. `before` is the number of
+   * joiners ahead of us in its batch.
+   */
   awaitList(nowMs: number, from: Address, before: number): void {
     this.#from = from;
     this.expectLists(nowMs, before);
   }
 
-  /** A list with this many members has arrived. Other members may get theirs much later. */
+  /** Call this when a list with this many members has arrived. Other members may get theirs much later. */
   expectLists(nowMs: number, members: number): void {
     this.expectedMs = nowMs + EXPECTED_MS + MEMBER_MS * Math.min(members, MEMBERS_MAX);
   }

@@ -58,7 +58,7 @@ export class JournalEntry {
   get incarnation(): number {
     return this.#word(JOURNAL.incarnation);
   }
-  /** Slot and name ids are valid until members are removed. */
+  /** The member's name id. Slots and name ids in the journal are valid until members are removed. */
   get nameId(): number {
     return this.#word(JOURNAL.nameId);
   }

@@ -12,7 +12,7 @@ const COUNTERS = {
   broadcastBytes: QUEUE.laneBytes1,
   heapBytes: QUEUE.heapBytes,
   stagingCapacity: QUEUE.inItemCapacity,
-  /** Tokens that the last call has finished. */
+  /** The number of broadcast tokens that the last call has reported as finished. */
   finished: QUEUE.finishedCount,
   totalQueued: QUEUE.queuedCount,
   totalEvicted: QUEUE.evictedCount,

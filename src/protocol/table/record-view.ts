@@ -51,7 +51,7 @@ export class RecordView implements AliveParts {
   get name(): Uint8Array {
     return this.#span(RECORD.nameOffset);
   }
-  /** A number of 53 bits for the name. Two names practically never have the same. */
+  /** A 53-bit hash of the name. Two names practically never have the same hash. */
   get nameKey(): number {
     const end = this.nodeAt + this.nodeLength;
     let high = HASH_START;
@@ -87,7 +87,7 @@ export class RecordView implements AliveParts {
   get dataLength(): number {
     return this.#word(RECORD.dataLength);
   }
-  /** 0 stands for the default port. */
+  /** The port in the record; 0 stands for the default port. */
   get port(): number {
     return this.#port(RECORD.port);
   }
@@ -149,7 +149,7 @@ export class RecordView implements AliveParts {
     return { ip: this.ip.slice(), port: port === 0 ? defaultPort : port };
   }
 
-  /** The address for the answer that the sender gave, if any. */
+  /** The reply address that the sender gave, if any. */
   source(): Address | undefined {
     const length = this.#u8[this.#at + RECORD.sourceIpLength] as number;
     const port = this.#port(RECORD.sourcePort);
@@ -158,7 +158,7 @@ export class RecordView implements AliveParts {
     return { ip: this.#u8.slice(offset, offset + length), port };
   }
 
-  /** True when the sender gave this address for the answer, in the same form. */
+  /** True when the sender gave this reply address, in the same form. */
   hasSource({ ip, port }: Address): boolean {
     const length = this.#u8[this.#at + RECORD.sourceIpLength] as number;
     if (length === 0 || length !== ip.length || port !== this.#port(RECORD.sourcePort)) return false;

@@ -10,7 +10,7 @@ import type { UnverifiedMembers } from './unverified-members.ts';
 export interface Scope {
   /** True when there can be members outside of the scope. */
   readonly isPart: boolean;
-  /** Number of members in the scope, of any status, for all calculations. */
+  /** Number of members in the scope, of any status, as used in all formulas. */
   readonly memberCount: number;
   /** Number of living members in the scope, with ourselves. */
   readonly aliveCount: number;
@@ -29,10 +29,10 @@ export interface Scope {
    * member.
    */
   believes(kind: number, subject: number, accuser: number): boolean;
-  /** Something about a member has changed. */
+  /** Called when a member has changed. */
   onMemberChange(slot: number): void;
   onMemberChanges(slots: Int32Array): void;
-  /** The driver has written the member table itself. */
+  /** Called after the driver has written the member table directly. */
   reset(): void;
 }
 

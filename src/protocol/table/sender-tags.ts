@@ -6,7 +6,7 @@ import type { TableView } from './table-view.ts';
 /** Finds the member that a sender's tag names (src/wire/sender-tag.ts). */
 export class SenderTags {
   readonly #members: TableView;
-  /** Slots by ring position. Built only when a tag and its source address disagree. */
+  /** Slots by ring position. It is built only when a tag does not match the member at the packet's source address. */
   readonly #index: Summary<Map<number, number[]>>;
 
   constructor(members: TableView) {
@@ -42,8 +42,8 @@ export class SenderTags {
 }
 
 /**
- * Maximum number of members at one position that can be found. At most two honest names share a position, but spoofed
- * names could make a search slow.
+ * Maximum number of members at one position that can be found. In practice at most two real names share a position, but
+ * spoofed names could make a search slow.
  */
 const SHARED_MAX = 4;
 

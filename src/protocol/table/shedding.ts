@@ -1,6 +1,6 @@
 import type { Context } from './context.ts';
 
-/** A timer that is this late means that the CPU is overloaded, ms. Otherwise timers are only a few ms late. */
+/** A timer that fires this many ms late indicates an overloaded CPU. Normally timers are only a few ms late. */
 const LATE_MS = 50;
 
 /**

@@ -1,7 +1,7 @@
 import type { Suspicion, SuspicionOutcome, SuspicionStep } from './suspicion.ts';
 import type { TableView } from './table-view.ts';
 
-/** This many suspicions are remembered, for this long. */
+/** The log keeps at most this many suspicions, each for at most the time below. */
 export const SUSPICIONS_KEPT = 128;
 export const SUSPICION_KEPT_MS = 3600 * 1000;
 const STEPS_MAX = 16;
@@ -26,10 +26,10 @@ export interface SuspicionRecord {
 export class SuspicionLog {
   readonly #self: string;
   /**
-   * A ring of SUSPICIONS_KEPT entries with STRIDE values each: a suspicion; or the name of a member that was declared
-   * dead without a suspicion here, who said so, and when we heard it. The second form is the usual one. In a mass
-   * failure every survivor logs an entry for every failed member, and an object per entry would cost more than the rest
-   * of the work.
+   * A ring buffer of SUSPICIONS_KEPT entries with STRIDE values each. An entry is either a Suspicion object, or three
+   * plain values for a member that was declared dead without a suspicion here: its name, its accuser, and when we heard
+   * it. The second form is the usual one. In a mass failure every survivor logs an entry for every failed member, and
+   * an object per entry would cost more than the rest of the work.
    */
   #entries: (Suspicion | string | number)[] = [];
   #count = 0;
@@ -60,8 +60,8 @@ export class SuspicionLog {
   }
 
   /**
-   * A suspicion has ended, or a member has failed without one. `by` is undefined when the
-   * suspect itself has ended it.
+   * Records that a suspicion has ended, or that a member has failed without one. `by` is undefined when the suspect
+   * itself has ended it.
    */
   ended(
     nowMs: number,
@@ -95,7 +95,7 @@ export class SuspicionLog {
       if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#members.name(entry.slot);
   }
 
-  /** A member was declared dead without a suspicion here. */
+  /** Records that a member was declared dead without a suspicion at this node. */
   failed(nowMs: number, name: string, by: string): void {
     this.#add(name, by, nowMs);
   }
@@ -111,7 +111,7 @@ export class SuspicionLog {
   }
 
   #add(entry: Suspicion | string, by: string, heardMs: number): void {
-    // An array that grows step by step leaves twice its size as garbage.
+    // Allocate the whole array at once. Growing it step by step would leave twice its size as garbage.
     if (this.#count === 0) this.#entries = new Array(SUSPICIONS_KEPT * STRIDE).fill('');
     const at = (this.#count++ % SUSPICIONS_KEPT) * STRIDE;
     this.#entries[at] = entry;

@@ -26,7 +26,7 @@ export class Suspicion {
   #others: Set<string> | undefined;
   #confirmations = 0;
   #deadlineMs: number;
-  /** Token of the timer for the end. Set by whoever schedules it. */
+  /** Token of the timer that ends the suspicion. Set by whoever schedules that timer. */
   token = 0;
   /** Token of the timer for the next packet to the suspect. 0 = none. */
   remindToken = 0;
@@ -43,9 +43,9 @@ export class Suspicion {
   endMs = 0;
   endedBy: string | undefined;
   hasCrashed = false;
-  /** The deadline was postponed, because this process was paused or busy (protocol §12.3). */
+  /** True when the deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
-  /** The timer of a reminder has fired late. */
+  /** True when the timer of a reminder has fired late. */
   wasLate = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;
@@ -65,7 +65,7 @@ export class Suspicion {
     this.#deadlineMs = startMs + Math.ceil(this.longestMs);
   }
 
-  /** Its duration if nobody confirms it. */
+  /** The duration of the suspicion if nobody confirms it. */
   get longestMs(): number {
     return this.wanted < 1 ? this.minMs : this.maxMs;
   }
@@ -108,8 +108,8 @@ export interface SuspicionStep {
   /** On the engine's clock. */
   readonly atMs: number;
   /**
-   * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member
-   * suspects it. The others end the suspicion.
+   * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member suspects it.
+   * The other kinds end the suspicion.
    */
   readonly kind: 'unanswered' | 'suspected' | 'confirmed' | Exclude<SuspicionOutcome, 'waiting'>;
   /** The member that said so. */

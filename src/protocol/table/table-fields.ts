@@ -56,17 +56,19 @@ export function setPickedSlot(table: MemberTable, index: number, slot: number): 
   table.u32[(table.picksOffset >>> 2) + index] = slot;
 }
 
-/** Sets what MemberTable.absorb() and the addon's socket may finish from now on: FAST_PATH bits. */
+/**
+ * Sets the FAST_PATH bits, which say what MemberTable.absorb() and the addon's socket may handle without the engine.
+ */
 export function allowFastPath(table: MemberTable, bits: number): void {
   table.u32[TABLE.fastPath >>> 2] = bits;
 }
 
-/** MemberTable.absorb() leaves updates about this member to the engine. -1 = nobody. */
+/** Makes MemberTable.absorb() leave updates about this member to the engine. Slot -1 = nobody. */
 export function watchRow(table: MemberTable, role: 'successor' | 'predecessor' | 'leader', slot: number): void {
   table.u32[TABLE[role] >>> 2] = slot + 1;
 }
 
-/** False while nextProbe() has nobody to remove. */
+/** True when the table has dead or left members, which nextProbe() may remove. */
 export function hasGoneMembers({ u32 }: MemberTable): boolean {
   return u32[TABLE.deadCount >>> 2] !== 0 || u32[TABLE.leftCount >>> 2] !== 0;
 }

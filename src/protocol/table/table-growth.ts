@@ -15,7 +15,7 @@ import type { Context } from './context.ts';
  * So its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
-/** From which size they count as large. */
+/** The sizes from which a table (rows) and an interner (ids) count as large. */
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
 
 /** Interner bytes for the name or the profile of a typical member. */
@@ -65,8 +65,8 @@ export function growTable({ config, kernels, unverified }: Context, need: number
 }
 
 /**
- * Moves the table to a new arena. In shared memory, interners that are still in their arenas of `before` move
- * too: other threads go on reading the old table, and the engine reuses the ids that its rows refer to.
+ * Moves the table to a new arena. In shared memory, any interner that still uses its arena from `before` is moved too.
+ * Other threads go on reading the old table, and the engine would otherwise reuse the ids that its rows refer to.
  */
 function moveTable(
   { table, names, profiles }: EngineKernels,
@@ -83,8 +83,8 @@ function moveTable(
 }
 
 /**
- * Grows an interner to hold more ids, more bytes, or both. When half of the heap consists of freed blocks, packing is
- * enough.
+ * Grows an interner to hold more ids, more bytes, or both. When half of the heap consists of freed blocks, compacting
+ * it is enough.
  */
 function grow(interner: Interner, membersMax: number): void {
   const { u32, capacity } = interner;

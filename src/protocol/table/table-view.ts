@@ -40,7 +40,7 @@ export class TableView {
   readonly #unverified: UnverifiedMembers;
   /** Members that were found by address. Checked again before use. */
   readonly #nameByAddress: Map<number | string, number>;
-  /** Addresses of nodes that are no members (noteVouched). */
+  /** Addresses of nodes that are not members, but with which a layer communicates (see noteVouched()). */
   readonly #vouched = new Set<number | string>();
   /**
    * A cache of the last search that found no living member: the address, the table's change count, and the slot found.
@@ -52,7 +52,7 @@ export class TableView {
   readonly #texts: NameTexts;
   readonly #profiles: Profiles;
   readonly #slotByHost = new Summary(this, () => this.#hosts());
-  /** Searches by IP in the second that began at #secondMs. */
+  /** The number of searches by IP in the second that began at #secondMs. */
   #searches = 0;
   #secondMs = Number.NEGATIVE_INFINITY;
   /** The table's memory, and a view of it. Both are cached, because reading `buffer` from a view is slow. */
@@ -115,8 +115,8 @@ export class TableView {
   }
   /**
    * Distinguishes the members, and the processes of a member, that use a slot one after the other; 0 for a free slot.
-   * Whoever keeps a slot beyond the present turn must keep this too. Interned ids do not serve: like slots, they are
-   * reused as soon as their member is removed.
+   * Code that keeps a slot beyond the present turn must keep its generation too. Interned ids cannot be used instead:
+   * like slots, they are reused as soon as their member is removed.
    */
   generation(slot: number): number {
     return this.isUsed(slot) ? (this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1 : 0;
@@ -124,7 +124,10 @@ export class TableView {
   nameId(slot: number): number {
     return this.#row(slot, ROW.nameId);
   }
-  /** Changes whenever the address, the metadata, the versions or the layers of the member change. */
+  /**
+   * The id of the member's profile. It changes whenever the address, the metadata, the versions or the layers of the
+   * member change.
+   */
   profileId(slot: number): number {
     return this.#row(slot, ROW.profileId);
   }
@@ -194,7 +197,9 @@ export class TableView {
     });
   }
 
-  /** Encodes the update that gives a member the status that it has here. `accuser` is a name id, by default ours. */
+  /**
+   * Encodes an update that announces a member's status as our table has it. `accuser` is a name id, by default ours.
+   */
   encodeUpdate(out: Uint8Array, at: number, slot: number, accuser = this.nameId(this.selfSlot)): number {
     const status = this.status(slot);
     if (status <= STATUS.suspect) return this.encodeAlive(out, at, slot);
@@ -213,7 +218,7 @@ export class TableView {
   textOf(nameId: number): string {
     return this.#texts.of(nameId);
   }
-  /** The text of a name in a message. For the names of members it is kept. */
+  /** Decodes a name in a message. The texts of members' names are cached. */
   textAt(bytes: Uint8Array, at: number, length: number): string {
     return this.#texts.at(bytes, at, length);
   }
@@ -318,8 +323,8 @@ export class TableView {
   }
 
   /**
-   * A layer deals with a node at this address that is no member. Without this, each of its packets would cost
-   * a search through all members.
+   * Records whether a layer communicates with a non-member at this address. Without this, each packet from that node
+   * would cost a search through all members.
    */
   noteVouched(address: Address, isHere: boolean): void {
     if (isHere) this.#vouched.add(addressKey(address));
@@ -355,8 +360,8 @@ export class TableView {
   }
 
   /**
-   * The first slot from `from` on whose address ends with the same bytes in its IP and its port; -1 when
-   * there is none. The loop makes no calls, because each packet of an unverified member may need it.
+   * The first slot from `from` on whose IP and port end with the same bytes as those of this address; -1 when there is
+   * none. The loop makes no calls, because each packet of an unverified member may need it.
    */
   #nextLike(from: number, { ip, port }: Address): number {
     const { profiles, table } = this.#kernels;
@@ -397,7 +402,7 @@ export class TableView {
     if ((((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number)) !== port) return false;
     // An IPv4 address can also have 16 bytes.
     if (u8[at + PROFILE.ipLength] !== ip.length) return sameHost(this.address(slot).ip, ip);
-    // Most addresses differ in their last byte.
+    // Compare from the end, because most addresses differ in their last byte.
     for (let i = ip.length - 1; i >= 0; i--) if (u8[at + PROFILE.ip + i] !== ip[i]) return false;
     return true;
   }
@@ -441,8 +446,8 @@ export class TableView {
   }
 
   /**
-   * The slot of the only member with each IP, -1 where several have it. Streams come from other ports, so the
-   * port does not help.
+   * The slot of the only member with each IP, -1 where several have it. The port is ignored, because streams come from
+   * ephemeral ports.
    */
   #hosts(): Map<number | string, number> {
     const hosts = new Map<number | string, number>();
@@ -494,8 +499,8 @@ export class TableView {
 /** A key for an IP. Both forms of an IPv4 address have the same key. */
 function hostKey(bytes: Uint8Array, at: number, length: number): number | string {
   if (length === 4) {
-    // A signed number, which V8 stores as a small integer. This is calculated for each member of a table with
-    // up to a hundred thousand.
+    // Return a signed number, which V8 stores as a small integer. This matters because the key is calculated for each
+    // member of a table with up to a hundred thousand.
     return (
       ((bytes[at] as number) << 24) |
       ((bytes[at + 1] as number) << 16) |
@@ -509,7 +514,7 @@ function hostKey(bytes: Uint8Array, at: number, length: number): number | string
 
 /** A key for an address. Both forms of an IPv4 address have the same key. */
 function addressKey({ ip, port }: Address): number | string {
-  // Arithmetic, because the key has up to 48 bits.
+  // Use arithmetic, not bit operations, because the key has up to 48 bits.
   if (ip.length === 4) return (hostKey(ip, 0, 4) as number) * 65536 + port;
   const plain = plainIp(ip);
   return plain.length === 4 ? addressKey({ ip: plain, port }) : `${port} ${latin1(plain)}`;

@@ -1,7 +1,7 @@
 import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 
-/** We become flooded when this many more probes of unverified members fail than succeed. */
+/** This node counts as flooded when failed probes of unverified members outnumber successful ones by this many. */
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
 /** Minimum capacity for unverified members, as far as the table allows. */
@@ -24,10 +24,10 @@ export const UNVERIFIED_PER_PERIOD = 16;
  */
 export class UnverifiedMembers {
   readonly #kernels: EngineKernels;
-  /** Unverified members that did not answer, minus those that did, within limits. */
+  /** The number of unverified members that did not answer, minus those that did, clamped to a range. */
   #score = 0;
   #isFlooded = false;
-  /** Number of members that we have heard. Counted once a period while we are flooded. */
+  /** Number of members that we have heard from directly. Counted once a period while we are flooded. */
   #heard = 0;
   #watch: (() => void) | undefined;
   #evictedMs = Number.NEGATIVE_INFINITY;
@@ -36,7 +36,7 @@ export class UnverifiedMembers {
     this.#kernels = kernels;
   }
 
-  /** `watch` is called when we become flooded, and when that ends. */
+  /** Sets the callback for when we become flooded, and when that ends. */
   onFlood(watch: () => void): void {
     this.#watch = watch;
   }
@@ -46,14 +46,14 @@ export class UnverifiedMembers {
     return this.#isFlooded;
   }
 
-  /** A PICK bit for sample(). While we are flooded it selects only members that we have heard. */
+  /** A PICK bit for sample(). While we are flooded it selects only members that we have heard from. */
   get pick(): number {
     return this.#isFlooded ? PICK.heardFirst : 0;
   }
 
   /**
-   * The number of members for all calculations. While we are flooded, unverified members make up at most half of this
-   * number.
+   * The number of members as used in all formulas. While we are flooded, unverified members make up at most half of
+   * this number.
    */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
@@ -67,8 +67,7 @@ export class UnverifiedMembers {
   }
 
   /**
-   * True for a member that probably does not exist: we have never heard it, and most such members do not
-   * answer.
+   * True for a member that probably does not exist: we have never heard from it, and most such members do not answer.
    */
   isLikelySpoofed(slot: number): boolean {
     return this.#isFlooded && this.isUnverified(slot);
@@ -78,7 +77,7 @@ export class UnverifiedMembers {
     return ((this.#kernels.table.u8[this.#flagsAt(slot)] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) === 0;
   }
 
-  /** A member answered or sent something. It is no unverified member any more. */
+  /** Marks a member as verified, because it has answered or sent something. */
   onHeard(slot: number): void {
     const { u8 } = this.#kernels.table;
     const at = this.#flagsAt(slot);
@@ -87,7 +86,7 @@ export class UnverifiedMembers {
     this.#rate(-1);
   }
 
-  /** Marks a member as verified. We may never hear it ourselves, but its zone or its ring neighbours do. */
+  /** Marks a member as verified. We may never hear from it ourselves, but its zone or its ring neighbours do. */
   vouchFor(slot: number): void {
     const { u8 } = this.#kernels.table;
     const at = this.#flagsAt(slot);
@@ -113,22 +112,22 @@ export class UnverifiedMembers {
   }
 
   /**
-   * Unverified members that should go now. Call MemberTable.nextProbe() when they are dead: it removes them.
+   * Returns the unverified members to evict now. Mark them dead, then call MemberTable.nextProbe(), which removes them.
    */
   toEvict(nowMs: number): Uint32Array {
     this.#evictedMs = nowMs;
     const { table } = this.#kernels;
     const count = table.u32[HEADER.live >>> 2] as number;
-    // Dead members are removed at the end of the probe list.
+    // Jump to the end of the probe list, because that is where dead members are removed.
     table.u32[TABLE.probeIndex >>> 2] = count;
     const first = table.orderOffset >>> 2;
-    // The list is in random order.
+    // The probe list is in random order, so its first entries are a random sample.
     return table.u32.slice(first, first + Math.min(count, EVICTED)).filter((slot) => this.isUnverified(slot));
   }
 
   /**
-   * This unverified member has just been declared dead. It need not be remembered, so its row can be used
-   * again.
+   * Call this when an unverified member has just been declared dead. It need not be remembered, so its row can be
+   * reused.
    */
   forget(slot: number): void {
     const { arena, rowsOffset } = this.#kernels.table;
@@ -154,7 +153,7 @@ export class UnverifiedMembers {
     if (this.#isFlooded) this.countHeard();
   }
 
-  /** The number of members that we have heard, ourselves included. */
+  /** The number of members that we have heard from, ourselves included. */
   countHeard(): number {
     const { table } = this.#kernels;
     this.#heard = 0;

@@ -5,7 +5,7 @@ import type { RecentUpdate } from '../layer.ts';
 import { changedMs, JournalEntry, journalEnd } from './journal.ts';
 import type { TableView } from './table-view.ts';
 
-/** This many changes of members are reported, and as many broadcasts. */
+/** The number of member changes that are reported, and also the number of broadcasts. */
 export const UPDATES_KEPT = 64;
 
 /** A scratch object that all engines of a thread share. It is valid only during one call. */
@@ -23,10 +23,10 @@ interface Change {
 export class UpdateMemory {
   readonly #table: MemberTable;
   readonly #members: Pick<TableView, 'textOf'>;
-  /** The names of the journal's entries before #namedEnd, at their places. */
+  /** The member names of the journal's entries before #namedEnd, at the same positions as in the journal. */
   readonly #names: string[] = [];
   #namedEnd = 0;
-  /** A ring buffer. */
+  /** A ring buffer of the latest broadcasts. */
   readonly #broadcasts: RecentUpdate[] = [];
   #broadcastCount = 0;
 

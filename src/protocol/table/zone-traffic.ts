@@ -12,7 +12,7 @@ export class ZoneTraffic {
   readonly #zones: ZoneScope;
   readonly #byZone: Record<string, ZoneBytes>;
 
-  /** Writes to `byZone`. */
+  /** The counts are written to `byZone`. */
   constructor(members: TableView, zones: ZoneScope, byZone: Record<string, ZoneBytes>) {
     this.#members = members;
     this.#zones = zones;
@@ -35,7 +35,7 @@ export class ZoneTraffic {
   #of(zone: string): ZoneBytes {
     const known = this.#byZone[zone];
     if (known !== undefined) return known;
-    // Anybody can invent zones.
+    // Limit the number of counters, because anybody can invent zones.
     const names = Object.keys(this.#byZone);
     if (names.length >= ZONES_MAX) for (const name of names) delete this.#byZone[name];
     const bytes = { sent: 0, received: 0 };

@@ -13,7 +13,7 @@ const PAUSE_MS = 20;
  */
 const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
-/** So many relays of each other zone get each update, from different relays of ours. */
+/** This many relays of each other zone get each update, each from a different relay of our zone. */
 const COPIES = 2;
 
 /**

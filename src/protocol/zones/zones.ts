@@ -7,7 +7,7 @@ import type { TableView } from '../table/table-view.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
 import { ProfileZones } from './profile-zones.ts';
 
-/** So many members of each zone pass on updates to the other zones. */
+/** This many members of each zone pass on updates to the other zones. */
 export const RELAYS = 3;
 
 /** Special values of a slot's zone id. */
@@ -17,7 +17,7 @@ const NO_ZONE = 1;
 interface Zone {
   readonly id: number;
   readonly name: string;
-  /** Its members, of any status. */
+  /** The number of the zone's members, of any status. */
   size: number;
   /** The oldest living members, the oldest first; undefined until they are needed. */
   relays: readonly number[] | undefined;
@@ -85,7 +85,7 @@ export class Zones implements ZoneScope {
     const near = this.#near;
     const others: number[] = [];
     let found = 0;
-    // Shuffles the list, until there are enough.
+    // Shuffle the list only until enough members are picked.
     for (let i = 0; i < this.#nearCount && found < count; i++) {
       this.#swap(i, i + this.#prng.below(this.#nearCount - i));
       const slot = near[i] as number;
@@ -98,7 +98,7 @@ export class Zones implements ZoneScope {
   }
 
   /**
-   * The members of a zone alone decide who of them has failed. Members of other zones only pass it on.
+   * Only the members of a zone decide which of them has failed. Members of other zones only pass that decision on.
    * Members without a zone may be far away, so their accusations do not count.
    */
   believes(kind: number, subject: number, accuser: number): boolean {
@@ -161,7 +161,7 @@ export class Zones implements ZoneScope {
     this.#byId.length = NO_ZONE + 1;
     this.#idAt = new Int32Array(slotsEnd);
     this.#nearCount = 0;
-    // Our own zone first, because it decides who is in our scope.
+    // Read our own zone first, because it decides who is in our scope.
     this.#own = selfSlot < 0 ? undefined : this.#byId[this.#readId(selfSlot)];
     for (let slot = 0; slot < slotsEnd; slot++) {
       this.#add(slot, this.#readId(slot));
@@ -208,7 +208,9 @@ export class Zones implements ZoneScope {
     this.#byId[zone.id] = undefined;
   }
 
-  /** Vouches for a member of another zone, and forgets the relays of its zone if its change can concern them. */
+  /**
+   * Vouches for a member of another zone, and forgets the relays of its zone if the member's change can affect them.
+   */
   #noteMember(slot: number): void {
     const zone = this.#zoneIn(slot);
     if (zone === undefined) return;
@@ -230,7 +232,7 @@ export class Zones implements ZoneScope {
     return zone.relays;
   }
 
-  /** The index that a member would get among these relays. RELAYS when it would be none. */
+  /** The index that a member would get among these relays. RELAYS when it would not be a relay. */
   #rankAmong(relays: readonly number[], slot: number): number {
     let rank = relays.length;
     while (rank > 0 && this.#isOlder(slot, relays[rank - 1] as number)) rank--;

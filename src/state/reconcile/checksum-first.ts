@@ -17,7 +17,7 @@ import { GAPS_MAX } from './writer-log.ts';
 const FLAG = {
   /** The sums are equal, and the exchange is over. */
   equal: 1,
-  /** Versions have been compared already. The remaining differences need the full comparison. */
+  /** The writers' versions have been compared already. The remaining differences need the full comparison. */
   afterVersions: 2,
   /** The two stores have different hash keys, so they can only compare versions. */
   foreign: 4,
@@ -30,9 +30,9 @@ const MANY_PER_WRITER = 1 / 16;
 
 export interface ChecksumFirstPlan {
   readonly id: number;
-  /** Compares what is covered. This is cheap, but does not find every difference. */
+  /** The strategy that compares coverage (the writers' versions). It is cheap, but does not find every difference. */
   readonly versions: Strategy;
-  /** Compares all records. */
+  /** The strategy that compares all records. */
   readonly full: Strategy;
   /**
    * When either side has more writers than this, version digests cost more than the full comparison, unless many
@@ -74,12 +74,12 @@ export class ChecksumFirstConversation implements Conversation {
   readonly #own: ConversationStats = newStats();
   readonly #stages = new Map<number, Conversation>();
   #current: Conversation | undefined;
-  /** We have sent sums that are not answered yet. */
+  /** True when we have sent sums that are not answered yet. */
   #isWaiting = false;
   #isOver = false;
   #hasBegun = false;
   #isForeign = false;
-  /** The acceptor's opening of the full comparison, while versions are compared first. */
+  /** The acceptor's opening message of the full comparison, set aside while versions are compared first. */
   #kept: Uint8Array | undefined;
 
   constructor(store: ReconcileStore, options: ConversationOptions, plan: ChecksumFirstPlan) {
@@ -176,8 +176,8 @@ export class ChecksumFirstConversation implements Conversation {
     if (this.#kept) return this.#resume(nowMs, this.#kept);
     const isFew = Math.max(log.writers, theirs.versions.count) <= writersMax;
     const isGapped = (theirs.flags & FLAG.gappy) !== 0 || log.isGappy;
-    // The full comparison also fills an empty store. After an interruption it continues where it stopped,
-    // even if records were replaced.
+    // Use the full comparison to fill an empty store, too. After an interruption it continues where it stopped, even if
+    // records were replaced.
     const isEmpty = theirs.records.count === 0 || this.#store.index.size === 0;
     const stage = !isAfter && !isCovered && isFew && !isGapped && !isEmpty ? versions : full;
     return { reply: this.#stage(stage).begin(nowMs), isDone: false, refused: undefined };

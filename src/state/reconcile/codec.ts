@@ -21,7 +21,7 @@ import {
 
 /** Version of all message formats in this folder. */
 const FORMAT_VERSION = 1;
-/** Maximum size in bytes of a message: a budget, and one record above it. */
+/** Maximum size of a message, bytes: the largest budget, plus one record that exceeds it. */
 export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
  * The maximum number of bytes in a message besides its records. A receiver can handle this much in a few milliseconds.
@@ -59,7 +59,7 @@ export class MessageWriter {
     this.#bytes[this.length++] = rest;
   }
 
-  /** The difference of two such integers. Small differences need few bytes, positive or negative. */
+  /** Writes the signed difference of two such integers. Small differences need few bytes, positive or negative. */
   signed(value: number): void {
     this.varint(value >= 0 ? 2 * value : -2 * value - 1);
   }
@@ -113,12 +113,12 @@ export class MessageReader extends ByteReader<Refused> {
     if (bytes.length > MESSAGE_BYTES_MAX) this.fail(REFUSED.oversized);
   }
 
-  /** The name of a writer, of so many bytes. */
+  /** Reads a writer's name that is `length` bytes long. */
   name(length: number): string {
     return this.skip(length) ? recurringText(this.source, this.at - length, this.at) : '';
   }
 
-  /** Has a kernel read records into `fields`, with offsets in `source`. */
+  /** Lets a kernel decode records into `fields`. Their offsets are relative to `source`. */
   index(kernel: MapRecords, count: number, fields: Int32Array): void {
     if (this.refused !== undefined) return;
     const end = kernel.index(this.source, this.at, count, fields);

@@ -32,7 +32,7 @@ export function uncovered(mine: WriterVersion | undefined, theirs: WriterVersion
   return spans;
 }
 
-/** A whole version, as covers. */
+/** Converts a whole version into a list of covers. */
 export function coversOf(version: WriterVersion): Cover[] {
   const spans = spansOf(version);
   const covers: Cover[] = [];

@@ -21,17 +21,20 @@ const WINDOW_DEFAULT = 128;
  */
 export const ENTRIES_MAX = 128;
 
-/** The other side has more to send first. */
+/** The result of a turn in which we send nothing, because the other side has more to send first. */
 export const LISTEN: Turn = { reply: undefined, isDone: false, refused: undefined };
 /** This side has finished. */
 const SILENT: Turn = { reply: undefined, isDone: true, refused: undefined };
 
-/** What all exchanges share: whose turn it is, how much fits into a message, and the statistics. */
+/**
+ * The state that the exchanges of all strategies need: whose turn it is, how much fits into a message, and the
+ * statistics.
+ */
 export class ExchangeState {
   readonly stats: ConversationStats = newStats();
   readonly budgetBytes: number;
   readonly #window: number;
-  /** Number of the next message of either side. */
+  /** The sequence number of the next message, counting the messages of both sides. */
   #step = 0;
   /** Number of consecutive messages from one side. */
   #row = 0;

@@ -48,7 +48,7 @@ interface Part {
 export class HashIndex implements HashIndexView {
   readonly keyId: number;
   readonly #pages: Uint32Array[] = [];
-  /** The levels above the parts. Its leaves equal their roots. */
+  /** The tree levels above the parts. Its leaves hold the same values as the roots of the parts. */
   readonly #top = new Uint32Array(2 * PARTS * NODE_WORDS);
   readonly #parts: (Part | undefined)[] = [];
 
@@ -259,7 +259,7 @@ function add(tree: Uint32Array, node: number, count: number, low: number, high: 
   tree[at + 2] = (tree[at + 2] as number) + high + (sum > 0xffffffff ? 1 : 0);
 }
 
-/** Adds to a node and to all nodes above it. */
+/** Adds a count and a sum to a node and to all nodes above it. */
 function raise(tree: Uint32Array, leaf: number, count: number, low: number, high: number): void {
   for (let node = leaf; node >= 1; node >>>= 1) add(tree, node, count, low, high);
 }

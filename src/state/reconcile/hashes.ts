@@ -60,16 +60,16 @@ export class StateHash implements MessageHash {
   high = 0;
   /** The record key that ofKey() hashed last, so that ofRecord() need not hash it again. */
   #hashed: Uint8Array | undefined;
-  /** Shows whether another map uses the same key, without revealing it, u32. */
+  /** A u32 that shows whether another map uses the same hash key, without revealing the key. */
   readonly keyId: number;
   /** The kernel that hashes all records of a message in one call. */
   readonly kernel: MapRecords;
   readonly #keyWords: Int32Array;
   readonly #fingerprint: Fingerprint;
-  /** The writer that is in #fingerprint. */
+  /** The writer whose name is currently encoded in the #fingerprint buffer. */
   #writer: string | undefined;
 
-  /** `key` has four u32 words. Every node of a cluster must use the same one. It is never sent. */
+  /** `key` is the hash key, four u32 words. Every node of a cluster must use the same one. It is never sent. */
   constructor(key: Uint32Array, kernel = JS_MAP_RECORDS) {
     assert(key.length === 4, `the key of a map's hashes has four words, got ${key.length}`);
     this.kernel = kernel;
@@ -153,7 +153,7 @@ export class StateHash implements MessageHash {
 export function shortSum(count: number, low: number, high: number, salt: number): number {
   if (count === 0) return 0;
   const mixed = shortId(low ^ Math.imul(count, 0x9e3779b1), high, salt);
-  // 0 means that the range is empty.
+  // Never return 0, which is reserved for an empty range.
   return mixed === 0 ? 1 : mixed;
 }
 

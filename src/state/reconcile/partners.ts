@@ -41,12 +41,12 @@ export function partnerWeights(count: number, { exponent, distance, isByCount }:
   const known = distances.filter((each) => each > 0);
   const nearest = known.reduce((least, each) => Math.min(least, each), known[0] ?? 1);
   const cleaned = distances.map((each) => (each > 0 ? each : nearest));
-  // Relative to the nearest one, so that the power of a small distance cannot overflow.
+  // Use distances relative to the nearest candidate, so that the power of a small distance cannot overflow.
   if (!isByCount) return cleaned.map((each) => (each === nearest ? 1 : (each / nearest) ** -exponent));
   const sorted = cleaned.toSorted((a, b) => a - b);
   return cleaned.map((each) => {
-    // Q of the nearer candidates, and Q of those up to this distance, both plus one so that neither is 0 (see
-    // the footnote in the paper).
+    // Count the nearer candidates, and those up to this distance (Q in the paper). Add one to both so that neither is 0
+    // (see the footnote in the paper).
     const before = 1 + sorted.findIndex((other) => other >= each);
     const within = 1 + sorted.findLastIndex((other) => other <= each) + 1;
     return powerBetween(before, within, exponent) / (within - before);

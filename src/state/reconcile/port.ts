@@ -69,8 +69,8 @@ export interface WriterVersion {
 }
 
 /**
- * Means: "With these entries you have everything of `writer` after `from` up to `to` that I have." The
- * receiver's coverage grows if it already reached `from`.
+ * A claim of coverage. It means: "With these entries you have everything of `writer` after `from` up to `to` that I
+ * have." The receiver's coverage grows if it already reached `from`.
  */
 export interface Cover {
   readonly writer: string;
@@ -78,10 +78,7 @@ export interface Cover {
   readonly to: number;
 }
 
-/**
- * The name of one write. The key belongs to it, because a faulty writer may use the same sequence for another
- * key.
- */
+/** Identifies one write. It includes the key, because a faulty writer may use the same sequence for another key. */
 export interface WriteName {
   readonly key: Uint8Array;
   readonly writer: string;
@@ -90,11 +87,11 @@ export interface WriteName {
 
 /** The result of applying entries. The four numbers add up to the number of entries. */
 export interface ApplyResult {
-  /** Accepted: they were new. */
+  /** The number of entries that were accepted because they were new. */
   readonly applied: number;
-  /** Already known, or replaced by a newer record. */
+  /** The number of entries that were already known, or replaced by a newer record. */
   readonly stale: number;
-  /** Above one of the store's limits, or impossible (a clock too far ahead). */
+  /** The number of entries that exceeded a limit of the store, or were impossible (a clock too far ahead). */
   readonly refused: number;
   /**
    * Indices of entries that are known here to be deleted or expired: the store covers the write (by max or ahead), but
@@ -115,23 +112,23 @@ export interface MessageHash {
 
 /** What a strategy needs from a store. */
 export interface ReconcileStore {
-  /** With it, records arrive with their hashes. */
+  /** When this is set, decoded records arrive with their hashes already calculated. */
   readonly hash?: MessageHash;
   readonly index: HashIndexView;
   readonly log: WriterLogView;
-  /** Records in the order in which they were new here. Needed by peel-back and checksum-first. */
+  /** The records in the order in which they last changed here. Needed by peel-back and checksum-first. */
   readonly recent?: RecentView;
   /** The record in a slot that an index has returned. */
   read(slot: number): StateEntry;
   /**
-   * Accepts the newer ones of these entries, then applies the covers. Never throws for data from the network. All nodes
-   * must pick the same winner of two entries with one key, and consider everything that is in the fingerprint, even
-   * kind and value. Otherwise two nodes could keep different records for ever.
+   * Accepts those entries that are newer than the stored records, then applies the covers. Never throws for data from
+   * the network. All nodes must pick the same winner of two entries with one key, and that choice must consider
+   * everything that is in the fingerprint, even kind and value. Otherwise two nodes could keep different records for
+   * ever.
    */
   apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult;
   /**
-   * Another member knows that this write was deleted or has expired. Removes it if it is still the stored record of its
-   * key.
+   * Removes a write that another member knows to be deleted or expired, if it is still the stored record of its key.
    */
   discard(nowMs: number, write: WriteName): void;
 }
@@ -187,7 +184,7 @@ export interface WriterLogView {
   visitAfter(writer: string, after: number, visit: (sequence: number, slot: number) => boolean): void;
 }
 
-/** Slots in the order in which they were new here. */
+/** The slots in the order in which their records last changed here. */
 export interface RecentView {
   /** Stamp of the newest change. The next one is larger. */
   readonly stamp: number;
@@ -258,9 +255,9 @@ export interface Conversation {
   begin(nowMs: number): Uint8Array;
   receive(nowMs: number, message: Uint8Array): Turn;
   /**
-   * After a reply: a further message that is sent without waiting for an answer, or undefined. Call it until it returns
-   * undefined, but not necessarily in one turn: between two calls the event loop can run and the stream can drain. So a
-   * large transfer is limited by bandwidth, not by round trips.
+   * Call this after a reply. It returns a further message that is sent without waiting for an answer, or undefined.
+   * Call it until it returns undefined, but not necessarily in one turn: between two calls the event loop can run and
+   * the stream can drain. So a large transfer is limited by bandwidth, not by round trips.
    */
   next(nowMs: number): Uint8Array | undefined;
 }
@@ -280,8 +277,8 @@ export interface ConversationOptions {
    */
   readonly window?: number;
   /**
-   * Different for each exchange, u32. So if two short fingerprints are equal by accident, they differ in the next
-   * exchange.
+   * A u32 that is different for each exchange. So if two short fingerprints are equal by accident, they differ in the
+   * next exchange.
    */
   readonly salt: number;
 }

@@ -36,13 +36,13 @@ export interface RangePlan {
    * root, and `splitBits` is used for the root too.
    */
   readonly openBits: number;
-  /** Number of children of any other node, as a power of two. */
+  /** Number of children of any node other than the root, as a power of two. */
   readonly splitBits: number;
   /** A range with no more records than this is listed, not split. 0 = only at `leafDepth`. */
   readonly leafItems: number;
   /** Ranges at this depth are always listed. */
   readonly leafDepth: number;
-  /** Words of a fingerprint and of an id: 1 (mixed with the salt of the exchange) or 2. */
+  /** The number of 32-bit words in a fingerprint and in an id: 1 (mixed with the salt of the exchange) or 2. */
   readonly sumWords: 1 | 2;
   readonly idWords: 1 | 2;
 }
@@ -52,13 +52,13 @@ const VERSIONS_BYTES_MAX = 2048;
 /** Maximum number of runs of a writer in one message. */
 const RUNS_MAX = 16;
 /**
- * Maximum number of open tasks. A few thousand are already many, because the tree is walked depth first. Tasks
- * that do not fit are found again in the next exchange.
+ * Maximum number of open tasks. Even a few thousand are unusual, because the tree is walked depth first. Tasks that do
+ * not fit are found again in the next exchange.
  */
 const TASKS_MAX = 131_072;
 /**
- * A list, or a request for records, of a larger range than this is answered with sums: no honest side would
- * have listed it.
+ * A list, or a request for records, that covers a range with more records than this is answered with sums. No honest
+ * peer would have listed such a range.
  */
 const LISTED_MAX = 1024;
 /**
@@ -78,13 +78,13 @@ const SEND_AT_ONCE = 64;
 type Task =
   /** Answer with our sums or our list. */
   | { readonly kind: 'split'; readonly range: Range }
-  /** They have nothing in this range. */
+  /** The peer has nothing in this range, so send all of it. */
   | { readonly kind: 'send'; readonly range: Range }
-  /** We have nothing in this range. */
+  /** We have nothing in this range, so request all of it. */
   | { readonly kind: 'pull'; readonly range: Range }
-  /** Compare with their list. */
+  /** Compare our records with the peer's list. */
   | { readonly kind: 'compare'; readonly part: IdsPart }
-  /** Send the records that they want, or the rest of them. */
+  /** Send the records that the peer has requested, or those of them that are still unsent. */
   | { readonly kind: 'give'; readonly part: IdsPart };
 
 /**
@@ -106,7 +106,7 @@ export class RangeConversation implements Conversation {
   readonly #tasks: Task[] = [];
   readonly #sum: RangeSum = { count: 0, low: 0, high: 0 };
   #isOpener = false;
-  /** The collected parts of our reply, while more of their messages are coming. */
+  /** The parts of our reply that we have collected while more messages from the peer are coming. */
   #draft: RangeDraft | undefined;
   #theirRoots: Roots | undefined;
   #visits = 0;
@@ -172,18 +172,18 @@ export class RangeConversation implements Conversation {
       const result = this.#exchangeState.apply(store, nowMs, entries, []);
       for (const index of result.obsolete) {
         const { key, writer, sequence } = entries[index] as StateEntry;
-        // Copied, because the reply may be made when this message no longer exists.
+        // Copy the key, because the reply may be built after this message no longer exists.
         draft.obsolete.push({ key: key.slice(), writer, sequence });
       }
       for (const { writer } of entries) this.#touched.add(writer);
     }
-    // They have the same records as we do, so everything that they cover is covered for us too.
+    // The peer has the same records as we do, so everything that it covers is covered for us too.
     if (versions.length > 0 && roots && this.#isEqual(roots.records)) {
       store.apply(nowMs, [], versions.flatMap(coversOf));
     }
   }
 
-  /** Turns the parts of their message into tasks. The first part is handled first. */
+  /** Turns the parts of the peer's message into tasks. The first part is handled first. */
   #sort(message: RangeMessage, draft: RangeDraft): void {
     const tasks: Task[] = [];
     const { roots } = message;
@@ -293,7 +293,7 @@ export class RangeConversation implements Conversation {
     this.#later(range, left);
   }
 
-  /** Compares a list: sends our records that they do not have, and asks for theirs that we do not have. */
+  /** Compares the peer's list with our records: sends those that the peer lacks, and asks for those that we lack. */
   #compare(draft: RangeDraft, part: IdsPart): void {
     const { idWords } = this.#plan;
     const theirs = new Map<number, number>();
@@ -360,7 +360,7 @@ export class RangeConversation implements Conversation {
     else ids.push(low, high);
   }
 
-  /** The id as one number. Of two words it uses the lower 53 bits, which is enough within one range. */
+  /** The id as one number. When an id has two words, it uses the lower 53 bits, which is enough within one range. */
   #ownId(low: number, high: number): number {
     return this.#plan.idWords === 1 ? shortId(low, high, this.#salt) : low + (high & 0x1fffff) * 4294967296;
   }
@@ -371,15 +371,15 @@ export class RangeConversation implements Conversation {
     if (this.#tasks.length > 0 || !draft.isEmpty || isWaitedFor) {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
     }
-    // Nothing is left to send or to ask. The opener is notified. The acceptor only reports what the other side does not
-    // cover yet.
+    // Nothing is left to send or to ask. The opener is always told so. A message to the acceptor is needed only to
+    // report what it does not cover yet.
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);
     if (this.#isOpener && (isCovered || !isEqual)) return this.#exchangeState.end();
     const versions = isCovered ? [] : this.#versions;
-    // The records are equal, the coverage is not, and they have not reported theirs. So one more turn
-    // follows, after which both sides have both.
+    // The records are equal but the coverage is not, and the peer has not reported its coverage. So one more turn
+    // follows, after which each side has the coverage of both.
     const isOneMore = isEqual && !isCovered && theirs.versions.length === 0 && !this.#isOpener;
     this.#exchangeState.isOver = !isOneMore;
     const reply = this.#send(draft, isOneMore ? 0 : RANGE_FLAG.last, roots, versions);
@@ -396,7 +396,7 @@ export class RangeConversation implements Conversation {
     return this.#send(draft, 0, roots, draft.isAsking || this.#isCovered(roots) ? [] : this.#versions);
   }
 
-  /** False when they have reported their coverage and it differs from ours. */
+  /** False when the peer has reported its coverage and it differs from ours. */
   #isCovered({ versions }: Roots): boolean {
     return this.#theirRoots === undefined || isSame(this.#theirRoots.versions, versions);
   }

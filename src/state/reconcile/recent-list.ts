@@ -3,15 +3,15 @@ const PAGE_MASK = (1 << PAGE_BITS) - 1;
 const CAPACITY_MIN = 64;
 
 /**
- * Slots in the order in which they were last new here, newest first: the activity list of "peel back and
- * rumor" (Demers et al. §1.5). A record that is new for anybody moves to the front. So a difference between
- * two stores is usually found near the front.
+ * Slots in the order in which their records last changed here, newest first: the activity list of "peel back and rumor"
+ * (Demers et al. §1.5). A record that is new for anybody moves to the front. So a difference between two stores is
+ * usually found near the front.
  *
  * New places are added at the end of an array. The old place of a slot stays empty until the array is full.
  * So a touch costs O(1), and the array has at most twice as many places as slots.
  */
 export class RecentList {
-  /** Slots and their stamps, oldest first. A place is empty when its slot has another stamp by now. */
+  /** Slots and their stamps, oldest first. An entry is obsolete ("empty") when its slot has since got a newer stamp. */
   #slots = new Uint32Array(CAPACITY_MIN);
   #stamps = new Float64Array(CAPACITY_MIN);
   #end = 0;
@@ -68,7 +68,7 @@ export class RecentList {
     return this.#present[slot >>> PAGE_BITS]?.[slot & PAGE_MASK] ?? 0;
   }
 
-  /** Removes the empty places. Moves to a larger array when there are too few of them. */
+  /** Removes the empty places. Moves to a larger array when that frees too few places. */
   #compact(): void {
     const slots = this.#slots;
     const stamps = this.#stamps;

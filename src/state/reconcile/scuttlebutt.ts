@@ -77,21 +77,21 @@ export class ScuttlebuttConversation implements Conversation {
   readonly #id: number;
   readonly #salt: number;
   readonly #exchangeState: ExchangeState;
-  /** Records that they do not have, as far as we know, and that we have not sent yet. */
+  /** Records that the peer lacks, as far as we know, and that we have not sent yet. */
   readonly #pending = new Map<string, Pending>();
   /** The writers of #pending, those with the most records first; undefined when more were added. */
   #order: readonly string[] | undefined;
   /** The memory for the messages. */
   readonly #body = new MessageWriter();
-  /** What they will cover after all pending records were sent. */
+  /** What the peer will cover after all pending records have been sent. */
   #covers: Cover[] = [];
-  /** Stamp of the newest change at the time when we found out what they lack. */
+  /** The stamp of our newest change at the time when we worked out what the peer lacks. */
   #since: number | undefined;
-  /** Changes that came from them, as pairs of stamps (after, up to]. */
+  /** The changes that came from the peer, as intervals of stamps (after, up to]. */
   readonly #theirs: number[] = [];
-  /** They have not reported yet everything that they lack. */
+  /** True while the peer has not yet reported everything that it lacks. */
   #isAsking = false;
-  /** Writers of whom they cover more than we do. */
+  /** The writers of which the peer covers more than we do. */
   readonly #wanted = new Set<string>();
 
   constructor(store: ReconcileStore, options: ScuttlebuttOptions) {
@@ -118,7 +118,7 @@ export class ScuttlebuttConversation implements Conversation {
       digest.push(version);
     }
     const isComplete = digest.length === all.length;
-    // The acceptor will then not report coverage, however often this is repeated.
+    // With an incomplete digest the acceptor reports no coverage, however often the exchange is repeated.
     if (!isComplete) this.needsFull = true;
     return this.#encode(isComplete ? FLAG.whole : 0, digest);
   }
@@ -134,7 +134,7 @@ export class ScuttlebuttConversation implements Conversation {
     const before = recent?.stamp ?? 0;
     const { obsolete } = this.#exchangeState.apply(this.#store, nowMs, message.entries, message.covers);
     if (recent && recent.stamp > before) {
-      // Consecutive changes from them are one pair.
+      // Merge consecutive changes from the peer into one interval.
       if (this.#theirs.at(-1) === before) this.#theirs.pop();
       else this.#theirs.push(before);
       this.#theirs.push(recent.stamp);
@@ -168,8 +168,8 @@ export class ScuttlebuttConversation implements Conversation {
       if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
-      // They may also lack records of writers that the opening did not mention. Such a record can replace one
-      // of another writer.
+      // The peer may also lack records of writers that the opening did not mention. Such a record can replace one of
+      // another writer.
       if (step === 0) {
         this.#covers = [];
         this.needsFull = true;
@@ -187,14 +187,14 @@ export class ScuttlebuttConversation implements Conversation {
     if (spans.length === 0) return;
     const { log, recent } = this.#store;
     this.#since ??= recent?.stamp;
-    // An estimate: writes that were replaced count too, as long as there are records.
+    // This is an estimate: it also counts writes that were replaced, as long as the writer has records.
     let width = 0;
     for (let i = 0; i < spans.length; i += 2) {
       const from = spans[i] as number;
       const to = spans[i + 1] as number;
       width += to - from;
-      // Tombstones up to `gc` no longer exist here. If we said that everything was sent, they would not
-      // notice.
+      // Tombstones up to `gc` no longer exist here. If we claimed to have sent everything, the peer would not notice
+      // that it has missed them.
       if (from >= gc) this.#covers.push({ writer, from, to });
     }
     const count = Math.min(width, log.countAfter(writer, spans[0] as number));
@@ -225,7 +225,7 @@ export class ScuttlebuttConversation implements Conversation {
     return this.#pending.size + this.#wanted.size + this.#covers.length > 0;
   }
 
-  /** Makes a message with as much as fits of what they lack. */
+  /** Builds a message with as many of the records that the peer lacks as fit. */
   #encode(flags: number, digest: readonly WriterVersion[]): Uint8Array {
     const { step } = this.#exchangeState;
     const body = this.#body;
@@ -246,7 +246,7 @@ export class ScuttlebuttConversation implements Conversation {
     body.varint(digest.length);
     for (const version of digest) writer.version(version, RUNS_MAX);
     const isLast = step === 1 && entries === 0 && covers.length === 0 && digest.length === 0 && !isMore;
-    // A digest must be answered first.
+    // Send no further message after one with a digest, because the digest must be answered first.
     const isStream = this.#exchangeState.stream(isMore && digest.length === 0 && entries > 0);
     const going = (isStream ? FLAG.stream : isMore ? FLAG.more : 0) | (this.#wanted.size > 0 ? FLAG.digest : 0);
     const out = beginMessage(this.#id, flags | going | (isLast ? FLAG.last : 0), body.length + HEAD_BYTES);
@@ -293,9 +293,10 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   /**
-   * Adds records that have changed here since we found out what they lack, except those that came from them. Such a
-   * record may have replaced one that we had to send, and they must have one of the two before we say that they cover
-   * the write. When this does not fit into the message, nothing is said about coverage, and a later exchange does it.
+   * Adds records that have changed here since we worked out what the peer lacks, except those that came from the peer.
+   * Such a record may have replaced one that we had to send, and the peer must have one of the two before we say that
+   * it covers the write. When this does not fit into the message, nothing is said about coverage, and a later exchange
+   * reports it.
    */
   #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;

@@ -3,7 +3,7 @@ const BLOCK_MAX = 256;
 /** Two neighbouring blocks with no more records than this are merged. */
 const MERGE_MAX = 128;
 
-/** Sequence and slot of each record in turn. */
+/** A flat array of (sequence, slot) pairs, one pair per record. */
 type Block = number[];
 
 const NO_BLOCKS: Block[] = [];
@@ -14,7 +14,7 @@ const NO_BLOCKS: Block[] = [];
  * records.
  */
 export class SequenceList {
-  /** Empty while there is one record at most, as with most writers of a registry. */
+  /** The blocks. The list is empty while there is at most one record, as with most writers of a registry. */
   #blocks = NO_BLOCKS;
   #onlySequence = 0;
   #onlySlot = -1;
@@ -71,7 +71,7 @@ export class SequenceList {
     if (!block) return false;
     const at = placeIn(block, sequence);
     if (block[at] !== sequence) return false;
-    // splice() would make an array of what it removes.
+    // Shift in a loop, because splice() would allocate an array of the removed elements.
     for (let i = at + 2; i < block.length; i++) block[i - 2] = block[i] as number;
     block.pop();
     block.pop();
@@ -100,7 +100,10 @@ export class SequenceList {
     return count / 2;
   }
 
-  /** In ascending order, until `visit` returns false. Do not change the list in the meantime. */
+  /**
+   * Visits the sequences above `after` in ascending order, until `visit` returns false. Do not change the list in the
+   * meantime.
+   */
   visitAfter(after: number, visit: (sequence: number, slot: number) => boolean): void {
     if (this.#onlySequence > after) visit(this.#onlySequence, this.#onlySlot);
     for (let index = this.#blockOf(after + 1); index < this.#blocks.length; index++) {

@@ -40,14 +40,14 @@ const MERKLE_PLAN: RangePlan = {
 
 export const RANGE: Strategy = rangeStrategy(RANGE_PLAN);
 export const MERKLE: Strategy = rangeStrategy(MERKLE_PLAN);
-/** Does not find all differences: see ScuttlebuttConversation. */
+/** The Scuttlebutt strategy. It does not find all differences: see ScuttlebuttConversation. */
 export const SCUTTLEBUTT: Strategy = {
   name: 'scuttlebutt',
   id: STRATEGY_ID.scuttlebutt,
   converse: (store, options) => new ScuttlebuttConversation(store, { ...options, id: STRATEGY_ID.scuttlebutt }),
 };
 
-/** Needs a store with a list of recent changes. */
+/** The peel-back strategy. It needs a store with a list of recent changes. */
 export const PEEL_BACK: Strategy = {
   name: 'peel-back',
   id: STRATEGY_ID.peelBack,

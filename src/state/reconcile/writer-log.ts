@@ -27,7 +27,7 @@ class Writer extends SequenceList {
   max = 0;
   gc = 0;
   ahead = NO_RUNS;
-  /** The hash of its version in the sum, as signed words; 0, 0 when it does not count. */
+  /** The hash of the writer's version as it is included in the sum, as signed words; 0, 0 when it is not included. */
   low = 0;
   high = 0;
   /** The hash of its name, as signed words; 0, 0 until it is needed. */

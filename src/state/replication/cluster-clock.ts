@@ -11,7 +11,8 @@ const TRIES = 3;
 /** An answer that took longer says little about the time, ms: its sender was paused. */
 const ROUND_TRIP_MAX_MS = 2000;
 /**
- * Ages are measured over the network, so the name decides between those that differ by less than this, ms.
+ * Ages are measured over the network, so two ages that differ by less than this many ms count as equal, and the
+ * member's name breaks the tie.
  */
 const SAME_AGE_MS = 250;
 /** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
@@ -27,13 +28,16 @@ export interface ClusterClockPort {
   /** The machine's clock, ms since 1970. */
   wallMs(): number;
   ask(to: string, body: Uint8Array): void;
-  /** tick() is due earlier than before. */
+  /** Called when tick() has become due earlier than before. */
   wake(): void;
-  /** The machine's clock has jumped, so what is written from now on may get a wrong stamp. */
+  /** Called when the machine's clock has jumped, so that writes from now on may get a wrong timestamp. */
   doubted(): void;
-  /** The time has jumped. `isVoted`: because of the other members' clocks, not the machine's. */
+  /**
+   * Called when the time in use has jumped. `isVoted` is true when the cause was a vote of the other members' clocks,
+   * and not the machine's clock.
+   */
   stepped(byMs: number, isVoted: boolean): void;
-  /** A vote is over. `errorMs`: how far the machine's clock is ahead of the time in use. */
+  /** Called when a vote is over. `errorMs` is how far the machine's clock is ahead of the time in use. */
   settled(isConfirmed: boolean, errorMs: number): void;
 }
 
@@ -54,22 +58,22 @@ interface Vote {
 }
 
 /**
- * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it is theirs.
- * A node cannot decide by itself whether a jump of its clock is a correction or a fault, so it keeps its time until the
- * others have answered. They are asked only when there is a reason for doubt.
+ * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it is the
+ * time of the majority. A node cannot decide by itself whether a jump of its clock is a correction or a fault, so it
+ * keeps its time until the others have answered. They are asked only when there is a reason for doubt.
  */
 export class ClusterClock {
   readonly #port: ClusterClockPort;
   readonly #prng: Prng;
   readonly #peers = new Set<string>();
-  /** Live members that have answered a request, so their version has this protocol. */
+  /** Live members that have answered a request, which shows that their release supports the clock protocol. */
   readonly #answered = new Set<string>();
   /** The machine's clock minus the monotonic clock, at the last reading. */
   #machineMs: number;
   /** What is added to the machine's clock. */
   #correctionMs = 0;
   #sinceMs: number;
-  /** The machine's clock has jumped since the last vote. */
+  /** True when the machine's clock has jumped since the last vote. */
   #hasJumped = false;
   #isConfirmed = false;
   /** True when we have accepted a jump of the machine's clock because no member answered. */
@@ -111,7 +115,7 @@ export class ClusterClock {
     return this.#hasFollowed && (this.#vote !== undefined || this.#peers.size === 0 || this.dueMs <= nowMs);
   }
 
-  /** `isLive`: it is another live member that has maps. */
+  /** Notes a change of a member. `isLive` is true when it is another live member that has maps. */
   notePeer(name: string, isLive: boolean): void {
     const hadNobody = this.#peers.size === 0;
     if (isLive) this.#peers.add(name);
@@ -123,8 +127,8 @@ export class ClusterClock {
   }
 
   /**
-   * Another member's stamp is too far ahead. Returns true when a recent vote has shown that our time is not
-   * the reason.
+   * Call this when another member's timestamp is too far ahead. Returns true when a recent vote has shown that our time
+   * is not the reason.
    */
   doubt(nowMs: number): boolean {
     const isChecked = !this.isVoting && nowMs - this.#votedMs < REPEAT_MS && this.#sinceMs < this.#votedMs;
@@ -149,7 +153,7 @@ export class ClusterClock {
     return varints(askedMs, usedMs - this.#correctionMs, usedMs, nowMs - this.#sinceMs);
   }
 
-  /** A member has answered. */
+  /** Handles a member's answer to our request for its time. */
   hear(nowMs: number, name: string, answer: Uint8Array): void {
     const input = new MessageReader(answer);
     const [askedMs, machineMs, usedMs, ageMs] = [input.varint(), input.varint(), input.varint(), input.varint()];
@@ -241,8 +245,8 @@ export class ClusterClock {
 }
 
 /**
- * The time of most machines. Without a majority, as between two members, it is the time that has been in use
- * the longest. So the clock that has jumped, or the member that has just started, gives way.
+ * Chooses the time that most machines agree on. Without a majority, as between two members, it is the time that has
+ * been in use the longest. So the clock that has jumped, or the member that has just started, gives way.
  */
 function choose(own: Ballot, others: readonly Ballot[], electorate: number): number {
   const all = [own, ...others];

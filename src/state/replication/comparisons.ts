@@ -1,7 +1,10 @@
 import type { Prng } from '../../util/prng.ts';
 import { type ExchangeReport, NO_MAP } from './exchanges.ts';
 
-/** Number of members to compare with. One is not enough, because it may have started, or be leaving, too. */
+/**
+ * Number of members to compare with. One is not enough, because that member may also have just started, or also be
+ * leaving.
+ */
 export const MEMBERS = 3;
 /** When an exchange makes no progress for this long, ms, another member is asked in parallel. */
 export const STALLED_MS = 1000;
@@ -14,7 +17,7 @@ export interface ComparisonsPort {
   activeMs(peer: string): number;
 }
 
-/** Complete comparisons of a map with several members, for its start and for its handover. */
+/** Runs complete comparisons of a map with several members, for the initial sync and for the handover. */
 export class Comparisons {
   readonly complete = new Set<string>();
   /** Members that have answered that they do not have the map. */

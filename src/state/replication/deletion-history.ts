@@ -7,7 +7,7 @@ const RETRY_MS = 250;
 const TRIES = 3;
 /** Members whose history is fetched after the map was opened. */
 const FIRST_SOURCES = 3;
-/** Shortest pause between two fetches after that, ms. A history has up to 150 kB. */
+/** The shortest pause between two later fetches, ms. A history has up to 150 kB. */
 const PAUSE_MS = 300_000;
 /** A requested history is accepted for this long, ms: the timeout of a stream. */
 const ANSWER_MS = 15_000;
@@ -46,14 +46,14 @@ export class DeletionHistory {
     return dueMs;
   }
 
-  /** Members are back that were unreachable. They may have collected tombstones that we never saw. */
+  /** Call this when unreachable members are back. They may have collected tombstones that we never saw. */
   noteReunion(): void {
     this.#mayHaveGaps = true;
   }
 
   /**
-   * We have compared the map with a member, so we cover the writes that its deletion history refers to. `isOlder`: its
-   * copy has existed for longer than ours.
+   * Call this after comparing the map with a member. We then cover the writes that its deletion history refers to.
+   * `isOlder` is true when its copy has existed for longer than ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =
