@@ -1,6 +1,6 @@
 import { assert } from '../util/assert.ts';
 
-/** Converts floats. A DataView per message would cost more than the message. */
+/** A shared DataView for converting floats. Creating one per message would cost more than the message. */
 const scratch = new DataView(new ArrayBuffer(8));
 
 /** Writes little-endian fields into a message whose length is known. */

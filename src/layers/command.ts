@@ -13,7 +13,7 @@ export type Command<Commands extends CommandMap<Commands>> = {
   ];
 }[keyof Commands];
 
-/** Cluster.callLayer() is public, so any name can arrive at run time. */
+/** Answers an unknown command with an error. Cluster.callLayer() is public, so any name can arrive at run time. */
 export function refuseCommand(name: string, answer: (error: Error) => void): void {
   answer(new Error(`there is no command ${name}`));
 }

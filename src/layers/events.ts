@@ -6,7 +6,7 @@ import { ByteWriter } from './byte-writer.ts';
 /** A request for the program, from the layer `messages`, `broadcast`, `topics` or `leaves`: id f64 | body */
 export interface RequestEvent {
   readonly id: number;
-  /** From `messages`: a REQUEST_KIND u8, then the data. */
+  /** The request. In an event from `messages` it is a REQUEST_KIND u8, then the data. */
   readonly body: Uint8Array;
 }
 
@@ -27,7 +27,7 @@ export function encodeProgressEvent(done: number, size: number): Uint8Array {
   return new ByteWriter(24).f64(PROGRESS_ID).f64(done).f64(size).finish();
 }
 
-/** undefined when the event is a request. */
+/** Decodes a progress event. Returns undefined when the event is a request. */
 export function decodeProgressEvent(event: Uint8Array): { readonly done: number; readonly size: number } | undefined {
   const input = new ByteReader(event);
   return input.f64() === PROGRESS_ID ? { done: input.f64(), size: input.f64() } : undefined;

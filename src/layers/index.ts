@@ -26,8 +26,8 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
 ];
 
 /**
- * The layers of a node, with the keys that other members may change. Members with a zone have one more.
- * `secret`: random bytes that nobody else knows. `queue`: where events wait for the program.
+ * Returns the layers of a node, given the encryption keys, which other members may change. A member with a zone has one
+ * more layer. `secret`: random bytes that nobody else knows. `queue`: where events wait for the program.
  */
 export function layersOf(
   { keyring, verifyIncoming, verifyOutgoing }: KeyAccess,

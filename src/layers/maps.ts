@@ -5,11 +5,11 @@ import type { AnyCommand, Command } from './command.ts';
 
 /** Argument of the command `send`. */
 export interface MapUnicast {
-  /** '' for a note to this layer. */
+  /** The receiver's name, or '' for a note to this layer. */
   readonly to: string;
   readonly data: Uint8Array;
   readonly isReliable: boolean;
-  /** True when compressing it again would only take time. */
+  /** True when the message is already compressed, so that compressing it again would only take time. */
   readonly isDense: boolean;
 }
 

@@ -22,16 +22,16 @@ const MAP_NAME_BYTES_MAX = 255;
 
 /** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */
 export interface StateMessage {
-  /** '' for a note to our own engine. */
+  /** The receiver's name, or '' for a note to our own engine. */
   readonly to: string;
   readonly bytes: Uint8Array;
   readonly isReliable: boolean;
-  /** True when compressing it again would only take time. */
+  /** True when the message is already compressed, so that compressing it again would only take time. */
   readonly isDense: boolean;
   readonly id: number;
 }
 
-/** What an operator has to know. */
+/** Callbacks for the problems that an operator has to know about. */
 export interface MapProblems {
   /** Called for each write that was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
@@ -39,7 +39,10 @@ export interface MapProblems {
   readonly clockOutvoted?: (errorMs: number) => void;
   /** Called when a member has maps, but its version cannot share them with ours. */
   readonly cannotShare?: (node: string) => void;
-  /** Called when a value was dropped that no call of the program has written. `what` names it and the reason. */
+  /**
+   * Called when a value is dropped outside a write call of the program, so that no error can be thrown. `what` names
+   * the value and the reason.
+   */
   readonly valueRefused?: (map: string, what: string) => void;
   /** Called when this node leaves, and no other member has taken the shared values of a map. */
   readonly notHandedOver?: (map: string, values: number) => void;
@@ -48,14 +51,17 @@ export interface MapProblems {
 export interface ReplicatorOptions extends MapProblems {
   /** Name of this node. */
   readonly node: string;
-  /** Time for pauses, the `nowMs` of all methods: integer ms on a clock that neither jumps nor goes back. */
+  /**
+   * The clock for timeouts and intervals, which is the `nowMs` of all methods: integer ms on a clock that neither jumps
+   * nor goes back.
+   */
   readonly now: () => number;
   /**
    * The machine's clock: integer ms since 1970. It may be wrong, and
    * it may jump.
    */
   readonly wallMs: () => number;
-  /** Default: the TypeScript twin. */
+  /** The kernel that decodes and hashes records. Default: the TypeScript twin. */
   readonly kernel?: MapRecords;
   /** Seed for all random choices. */
   readonly seed: number;
@@ -70,7 +76,7 @@ interface OpenMap {
   readonly replica: Replica;
   /** The map's name with its length prefix. */
   readonly prefix: Uint8Array;
-  /** What our engine was last told. */
+  /** The checksum that we last gave to our engine. */
   checksum?: number;
 }
 
@@ -85,13 +91,13 @@ export class Replicator {
   /** Streams whose result is needed, and the replicas that wait for it. */
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
-  /** Opened with the first map. */
+  /** The directory of maps, which is opened together with the first map. */
   #directory: MapDirectory | undefined;
   #lastId = 0;
   /** True once a peer compares checksums on the ring. */
   #hasRing = false;
   readonly #peers = new Map<string, Peer>();
-  /** Messages about maps that are not open here, and unreadable ones. */
+  /** Counts of the messages about maps that are not open here, and of unreadable messages. */
   readonly stats = { unknownMaps: 0, refused: 0 };
 
   constructor(options: ReplicatorOptions) {
@@ -138,7 +144,7 @@ export class Replicator {
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
     const seed = (this.#options.seed ^ hash(name)) >>> 0;
-    // With the same seed, the directory and the map send their first records at the same moment, so they share a
+    // With the same PRNG seed, the directory and the map send their first records at the same moment, so they share a
     // packet.
     this.#directory ??= this.#openDirectory(seed);
     const directory = this.#directory;
@@ -191,7 +197,7 @@ export class Replicator {
         map.observer?.(entry, isLocal);
       },
       clockRefused: (writer, aheadMs) => {
-        // The warning names a map that the program knows.
+        // Do not warn about the internal directory map, because the warning should name a map that the program knows.
         if (this.#clock.doubt(now()) && name !== DIRECTORY) clockRefused?.(name, writer, aheadMs);
       },
       fresh: (slot, isLocal) => {
@@ -238,7 +244,7 @@ export class Replicator {
     return this.#peers;
   }
 
-  /** These peers are new or have changed. */
+  /** Adds these peers, or updates them. */
   setPeers(nowMs: number, peers: readonly Peer[]): void {
     const changes: PeerChange[] = [];
     for (const peer of peers) {
@@ -253,7 +259,7 @@ export class Replicator {
     for (const { replica } of this.#maps.values()) replica.notePeers(nowMs, changes);
   }
 
-  /** A message from a member. */
+  /** Handles a message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     const body = message.subarray(2);
     if (message[0] === 0 && message[1] === NOTE.differs) this.#repair(nowMs, from, lastWord(message, 2));
@@ -275,8 +281,8 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // Drop the message: a record that lost against a wrong stamp would count as seen and stay lost. An exchange brings
-    // it later.
+    // Drop the message while our clock is in doubt. A record that lost against one of our wrong timestamps would count
+    // as seen and stay lost. A later exchange brings the dropped records.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {
@@ -297,7 +303,7 @@ export class Replicator {
     this.#push({ to: from, bytes, isReliable: false, isDense: false, id: 0 });
   }
 
-  /** The result of sending a message with an id. */
+  /** Reports the result of sending a message that has an id. */
   sent(nowMs: number, id: number, isWritten: boolean): void {
     const entry = this.#tickets.get(id);
     this.#tickets.delete(id);
@@ -389,7 +395,7 @@ function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Arr
   return concatBytes(isLaterKind(kind) ? [Uint8Array.of(0, NOTE.map), ...parts] : parts);
 }
 
-/** Gives the name and the rumors of NOTE.records the form of other messages about a map. */
+/** Converts the name and the rumors of a NOTE.records into the form of the other messages about a map. */
 function asBody(note: Uint8Array): Uint8Array {
   const end = 1 + (note[0] ?? 0);
   return concatBytes([note.subarray(0, end), Uint8Array.of(RECORDS), note.subarray(end)]);

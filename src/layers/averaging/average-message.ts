@@ -11,8 +11,8 @@ export interface Average {
   /** Eight random bytes that identify one averaging. */
   readonly id: Uint8Array;
   /**
-   * Number of exchanges that the sender will still start. So a member that joins later ends at the same time
-   * as the others.
+   * Number of exchanges that the sender will still start. It lets a member that joins the averaging later finish at the
+   * same time as the others.
    */
   readonly cycles: number;
   /**
@@ -22,7 +22,7 @@ export interface Average {
   readonly value: number;
 }
 
-/** refusal: the receiver of the push already takes part in other averagings. */
+/** The kinds of message. `refusal` means that the receiver of the push already takes part in other averagings. */
 export const AVERAGE_KIND = { push: 0, answer: 1, refusal: 2 } as const;
 /** After 60 cycles all members agree to the last digit, however many there are. */
 export const CYCLES_MAX = 60;

@@ -37,7 +37,7 @@ export interface AveragingCommands {
 export const averaging: LayerKind<undefined> = {
   id: 0,
   name: 'averaging',
-  // In a cluster of two, all exchanges are with one member.
+  // The rate limit per member is high, because in a cluster of two all exchanges are with the same member.
   limits: { bodyBytes: AVERAGE_BYTES, perSecond: 1000, answers: 1 },
   deprecatedCounters: { received: 'averagesReceived', refused: 'averagesRefused' },
   create: (port) => new Averagings(port),
@@ -119,7 +119,7 @@ class Averagings implements Layer {
     if (one === undefined) return;
     if (kind === AVERAGE_KIND.answer) one.value -= value;
     else if (one.answer !== undefined) {
-      // If members that refuse were counted, the estimate would be too low.
+      // Fail the run: without the members that refuse, the estimate would be too low.
       this.#running.delete(key);
       one.answer(new Error('other members are averaging already; try again in a minute'));
     }

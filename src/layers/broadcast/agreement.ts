@@ -4,7 +4,7 @@ import type { Agreement } from '../reports/reports.ts';
 import { answersOf } from './combine.ts';
 import { membersOf, type Tally } from './tally.ts';
 
-/** A digest may be this old. */
+/** The maximum age of a digest, ms. */
 const DIGEST_AGE_MS = 1000;
 
 /**

@@ -12,9 +12,12 @@ export const ASSEMBLY_MS = 20_000;
 const COPIED = new Uint8Array(0);
 
 interface Unfinished {
-  /** A part that was copied into `whole` is empty here. */
+  /** The parts that have arrived. A part that was already copied into `whole` is an empty array here. */
   readonly parts: (Uint8Array | undefined)[];
-  /** Allocated when the last part arrives, or earlier if copying all parts at once would take too long. */
+  /**
+   * The buffer for the whole message. It is allocated when the last part arrives, or earlier if copying all parts at
+   * once would take too long.
+   */
   whole?: Uint8Array;
   readonly size: number;
   missing: number;
@@ -25,7 +28,7 @@ interface Unfinished {
 /** A message whose parts have all arrived. */
 export interface Finished {
   readonly atMs: number;
-  /** Whether the program has got it; undefined while it waits for an earlier one. */
+  /** Whether the program has received the message; undefined while the message waits for an earlier one. */
   isDelivered?: boolean;
 }
 
@@ -33,7 +36,7 @@ export interface Finished {
 export class Assembly {
   /** By message id, ordered by the arrival of each message's latest part. */
   readonly #unfinished = new Map<string, Unfinished>();
-  /** When messages were finished, the latest last. */
+  /** The finished messages by id, the most recently finished last. */
   readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);
   readonly #onGivenUp: () => void;
   /** The total size of all unfinished messages. */

@@ -2,7 +2,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
-/** How the answers of many members become one. */
+/** The ways in which the answers of many members are combined into one. */
 export const COMBINE = {
   /** How many members have given each answer. */
   count: 0,
@@ -15,7 +15,7 @@ export const COMBINE = {
 } as const;
 
 export interface Combination {
-  /** Of COMBINE. */
+  /** A value of COMBINE. */
   readonly kind: number;
   /** Maximum number of answers that are kept, for `top` and `first`. */
   readonly limit: number;
@@ -25,7 +25,7 @@ export interface Combination {
 export interface Answer {
   /** The number of members that gave this answer. Always 1, except with `count`. */
   readonly members: number;
-  /** Names of some of them. */
+  /** The names of some of those members. */
   readonly names: readonly string[];
   readonly data: Uint8Array;
 }
@@ -34,7 +34,7 @@ export const LIMIT_MAX = 100;
 /** The maximum number of distinct answers that a `count` keeps. */
 const ANSWERS_MAX = 64;
 const NAMES_MAX = 8;
-/** Bytes of a combined answer. What does not fit is left out, from the end. */
+/** The maximum size of a combined answer, bytes. Answers that do not fit are dropped from the end. */
 export const COMBINED_BYTES_MAX = 60_000;
 const NUMBERS = 3;
 const HEAD_BYTES = 9;
@@ -68,8 +68,8 @@ export function combine(combination: Combination, a: Uint8Array, b: Uint8Array):
 }
 
 /**
- * True when `members` members can have given this combined answer. Without the check, a member that combines answers
- * could claim any number of answers.
+ * True when this combined answer could have come from the given number of members. Without the check, a member that
+ * combines answers could claim any number of answers.
  */
 export function isPlausible({ kind }: Combination, combined: Uint8Array, members: number): boolean {
   if (combined.length === 0) return true;

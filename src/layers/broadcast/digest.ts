@@ -5,8 +5,8 @@ import { bootIdOf, countOf, idOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 
 /**
- * A digest lists the messages of the last seconds that a member has. It travels on the acks to probes, and has one
- * entry for each sender:
+ * A digest lists the messages that a member has received in the last few seconds. It travels on the acks to probes, and
+ * has one entry for each sender:
  *
  *   boot id u32 | count of the last message u32 | how many before it u8 | age of the oldest u8, 0.1 s
  */
@@ -15,12 +15,12 @@ const ENTRY_BYTES = 10;
 const SENDERS_MAX = 25;
 export const DIGEST_BYTES_MAX = SENDERS_MAX * ENTRY_BYTES;
 /**
- * Oldest message that a digest lists, ms. Members remember messages for longer, so nobody requests one that it already
- * had.
+ * The maximum age of a message that a digest lists, ms. Members remember messages for longer, so nobody requests one
+ * that it already had.
  */
 const AGE_MS_MAX = 5000;
 const AGE_UNIT_MS = 100;
-/** Messages that a member requests at a time. */
+/** The maximum number of messages that a member requests at a time. */
 export const WANTED_MAX = 32;
 
 interface Known {
@@ -29,7 +29,7 @@ interface Known {
   readonly request: unknown;
 }
 
-/** undefined when there was no message lately. */
+/** Encodes our digest. Returns undefined when there was no recent message. */
 export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>): Uint8Array | undefined {
   if (messages.size === 0) return undefined;
   const last = new Map<number, number>();
@@ -62,8 +62,8 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
 const TRANSFER_MS = 2000;
 
 /**
- * Distinguishes late messages from lost ones. On a slow link others have a part seconds before we do, and requesting it
- * would load the link with a second copy.
+ * Distinguishes late messages from lost ones. On a slow link others have a part seconds before we do, and requesting
+ * that part would load the link with a second copy.
  */
 export class Transfers {
   /** The last message that arrived on a stream, by its sender's boot id. The latest comes last. */

@@ -29,15 +29,15 @@ const ATTEMPTS_MIN = 4;
 const REPORT_WAIT_FACTOR = 1;
 /** A child is replaced after this many unanswered requests. */
 const REQUESTS_MAX = 2;
-/** Our ack timeout is at least this share of the timeout that the sender has put into the message. */
+/** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
 const BELIEF = 0.75;
 /** This many members are unlikely to be all dead. If none of them has answered, we wait SLOW_WAITS times longer. */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
-/** Messages that are sent in one turn. The rest follows in the next one. */
+/** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
 const SENDS_PER_TURN = 64;
 
-/** Children must report this much earlier than we do, in ack timeouts. */
+/** Our children in the tree must report this many ack timeouts before our own report is due. */
 const EARLIER_WAITS = 2;
 /**
  * A timer counts as late when it is overdue by this share of the ack timeout. The deadline is then extended by the
@@ -46,7 +46,8 @@ const EARLIER_WAITS = 2;
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
 /**
- * Maximum payload for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
+ * Maximum payload for a member without this layer, bytes: the most that its own broadcasts can carry in a packet of
+ * 1,400 bytes.
  */
 const PLAIN_BYTES_MAX = 1384;
 /** The maximum number of members that may wait for our report. Few ever ask, because all choose the same delegates. */
@@ -55,7 +56,7 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Somebody who wants a report about our interval of this level. */
 interface Asker {
-  /** If undefined, it is our own program. */
+  /** The member that asks; undefined when it is our own program. */
   readonly from: MemberRef | undefined;
   readonly level: number;
   readonly report: (tally: Tally) => void;
@@ -73,8 +74,8 @@ export interface ForwarderParts {
 }
 
 /**
- * One member's work for one message. It sends the message to one member in each part of its interval, and
- * waits for acks and reports. If none comes, it tries the next member of that part.
+ * Does one member's work for one broadcast message. It sends the message to one member in each part of its interval,
+ * and waits for acks and reports. If none comes, it tries the next member of that part.
  */
 export class Forwarder {
   readonly id: string;
@@ -85,7 +86,7 @@ export class Forwarder {
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
-  /** All members of our interval of this level have a task, or were sent the message. */
+  /** The level of the interval that we have covered: each of its members has a task, or was sent the message. */
   #level = ALONE;
   #tasks: Task[] = [];
   #askers: Asker[] = [];
@@ -123,7 +124,7 @@ export class Forwarder {
     return this.#message.data.length;
   }
 
-  /** Members that we send the message to. */
+  /** The number of members that we send the message to. */
   get fanout(): number {
     return this.#tasks.length;
   }
@@ -134,7 +135,7 @@ export class Forwarder {
     else this.#parts.port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
   }
 
-  /** Another member asks for a report. An immediate answer echoes `attempt`. */
+  /** Handles another member's request for a report. An immediate answer echoes `attempt`. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
     // We have the message, but were not asked to cover an interval this large.
@@ -225,7 +226,7 @@ export class Forwarder {
     if (!task.isDone) this.#finish(task, tally);
   }
 
-  /** Our own program has the message, or has answered the request. */
+  /** Records our own result: our program has received the message, or has answered the request. */
   answered(tally: Tally): void {
     this.#own ??= tally;
     for (const asker of this.#askers) this.#answer(asker);
@@ -270,8 +271,8 @@ export class Forwarder {
   }
 
   /**
-   * When our timers are late, this machine is busy, and perhaps the others are, too. Without more time for an
-   * answer, each member would send to more and more others, and make all of them still slower.
+   * Gives a task more time when our timers are late, because this machine is then busy, and perhaps the others are too.
+   * Without more time for an answer, each member would send to more and more others, and make all of them still slower.
    */
   #postpones(nowMs: number, task: Task): boolean {
     const lateMs = nowMs - task.dueMs;
@@ -341,7 +342,7 @@ export class Forwarder {
       this.#send(nowMs, task, member, interval.level);
       return;
     }
-    // No member of that interval can forward the message, so send it to each one directly.
+    // No member of this interval can forward the message, so send it to each one directly.
     this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
     this.#finish(task, NOBODY);
   }
@@ -350,7 +351,7 @@ export class Forwarder {
     const { port, silence } = this.#parts;
     const isLiving = port.find(member.name) === member;
     const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
-    // Retransmits to a dead member would hold the sender's window, and delay the messages to all others.
+    // Do not retransmit to a dead member. That would hold the sender's window, and delay the messages to all others.
     if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
@@ -409,12 +410,18 @@ export class Forwarder {
     return [...passedOn, ...own].slice(-AVOIDED_MAX);
   }
 
-  /** The sender of a batch may not have known of a member that cannot read it. */
+  /**
+   * True when a member can read this message. The sender of a batch may not have known of a member that cannot read
+   * batches.
+   */
   #isReadBy(member: MemberRef): boolean {
     return !this.#message.isBatch || this.#parts.port.readsBatches?.(member) === true;
   }
 
-  /** Members without this layer get what fits in a packet. They answer no requests. */
+  /**
+   * Sends the message to a member without this layer. Such members get only what fits in a packet, and answer no
+   * requests.
+   */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isRequest, isPart, isBatch } = this.#message;
     if (isRequest || isPart) return;
@@ -423,7 +430,7 @@ export class Forwarder {
         this.#parts.port.sendPlainBroadcast(to, entryIdOf(this.id, index), origin, entry);
   }
 
-  /** `to`: from whom we expect an answer; if undefined, from a member near us. */
+  /** The ack timeout, ms. `to` is the member from which we expect the answer; undefined stands for a nearby member. */
   #waitMs(to?: MemberRef): number {
     return Math.max(this.#packetWaitMs(to), this.isLong ? this.#parts.timeouts.streamMs : 0);
   }
@@ -440,7 +447,10 @@ export class Forwarder {
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
-  /** WAN links are slow, so a short timeout must not cause a retransmission across them. */
+  /**
+   * True for a member of another zone. WAN links are slow, so a short timeout must not cause a retransmission across
+   * them.
+   */
   #isFar(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.zoneOf(member) !== zones.own;
@@ -457,7 +467,10 @@ export class Forwarder {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
-  /** When nobody at all has answered, the network is slower than we thought. So we wait longer, once. */
+  /**
+   * Returns an extended deadline. When nobody at all has answered, the network is slower than we thought, so we wait
+   * longer, once.
+   */
   #patientUntilMs(nowMs: number): number {
     if (this.#hasAnswers || this.#tasks.length < SEVERAL) return 0;
     this.#slowUntilMs ??= nowMs + SLOW_WAITS * this.#waitMs();
@@ -477,7 +490,10 @@ export class Forwarder {
     return asked;
   }
 
-  /** A task for each other part of our interval that has members. The interval's members are [first, last). */
+  /**
+   * Creates a task for each non-empty part of our interval, except the part that contains us. The interval's members
+   * are [first, last).
+   */
   #siblingTasks(places: Places, from: number, first: number, last: number): Task[] {
     const tasks: Task[] = [];
     for (let index = first; index < last; ) {
@@ -501,7 +517,7 @@ export class Forwarder {
     return tasks;
   }
 
-  /** `isWrittenOff`: these members were reported as silent already. */
+  /** Adds tasks. `isWrittenOff` is true when their members were already reported as silent. */
   #add(nowMs: number, tasks: readonly Task[], isWrittenOff = false): void {
     for (const task of tasks) {
       this.#tasks.push(task);
@@ -513,7 +529,9 @@ export class Forwarder {
     if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(task);
   }
 
-  /** Waiting for members of a lost zone would only delay the report. */
+  /**
+   * Reports the members of an unreachable (lost) zone as silent at once. Waiting for them would only delay the report.
+   */
   #writeOffIfLost(task: Task): void {
     const { places } = this.#parts.port.view;
     const [first, end] = task.single ? [0, 1] : rangeOf(places, task.interval);
@@ -572,7 +590,7 @@ export class Forwarder {
     return this.#own !== undefined && this.#divided.every(({ open }, from) => from < level || open === 0);
   }
 
-  /** Ourselves, and all that others have reported. */
+  /** Adds up our own result and all that others have reported. */
   #sum(level: number): Tally {
     return sumOf([this.#own ?? NOBODY, ...this.#divided.slice(level).map(({ sum }) => sum)], this.request);
   }

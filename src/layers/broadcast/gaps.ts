@@ -7,13 +7,13 @@ import { encodeShort, KIND } from './message.ts';
 import { type Gap, ORDER_MS, ORDERED_MAX, type OrderedReceiver } from './order.ts';
 import { PARTS_MAX } from './windows.ts';
 
-/** Shortest time between two requests for one gap, ms. An overtaken message arrives within it. */
+/** Shortest time between two requests for one gap, ms. A message that was merely reordered arrives within this time. */
 const ROUND_MS = 25;
 
 interface Repair {
   /** The member that last passed us a message of this sender. */
   source: MemberRef;
-  /** The end of the gap at the last request. The pause doubles while it stays the same. */
+  /** The end of the gap at the last request. The pause between requests doubles while this value stays the same. */
   before: number | undefined;
   pauseMs: number;
   dueMs: number;
@@ -28,7 +28,7 @@ export class GapRepair {
   readonly #ordered: OrderedReceiver;
   readonly #forwarders: ReadonlyMap<string, Forwarder>;
   readonly #transfers: Transfers;
-  /** By the sender's boot id. */
+  /** The running repairs, by the sender's boot id. */
   readonly #repairs = new Map<number, Repair>();
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -44,7 +44,7 @@ export class GapRepair {
     this.#transfers = transfers;
   }
 
-  /** An ordered message has arrived. */
+  /** Notes that an ordered message has arrived. */
   note(nowMs: number, id: string, source: MemberRef): void {
     if (!this.#ordered.hasWaiting || source.name === '') return;
     const repair = this.#repairs.get(bootIdOf(id)) ?? { before: undefined, pauseMs: 0, dueMs: nowMs + this.#roundMs };
@@ -67,7 +67,10 @@ export class GapRepair {
     return Math.max(ROUND_MS, this.#port.view.answerMs() ?? 0);
   }
 
-  /** Works backwards, because only a message carries the age of its predecessor. */
+  /**
+   * Requests the missing messages from the latest backwards, because the age of a message is known only from its
+   * successor.
+   */
   #request(nowMs: number, bootId: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
     const missing: string[] = [];
     for (let i = 0; i < Math.min((before - last) >>> 0, ORDERED_MAX) && missing.length < WANTED_MAX; i++) {

@@ -1,6 +1,6 @@
 /**
- * The id of a message: 8 characters of 8 bits. The first four are the sender's random boot id, the others a counter. So
- * members can say in a few bytes which messages they have.
+ * The id of a message: 8 characters of 8 bits. The first four are the sender's random boot id, the others a counter.
+ * This lets members list the messages that they have in a few bytes.
  */
 export const ID_BYTES = 8;
 
@@ -16,7 +16,7 @@ export function countOf(id: string): number {
   return numberAt(id, 4);
 }
 
-/** Little-endian. */
+/** Encodes a u32 as four characters, little-endian. */
 function textOf(value: number): string {
   return String.fromCharCode(value & 255, (value >>> 8) & 255, (value >>> 16) & 255, value >>> 24);
 }

@@ -41,7 +41,9 @@ export interface BroadcastRequest {
   readonly wantsReport: boolean;
   /** Each member gets our messages with this option in the order in which we send them. Default false. */
   readonly isOrdered?: boolean;
-  /** For the message of a leaf: its id and the name of the leaf. It fits into one part. */
+  /**
+   * Set when the message comes from a leaf: the message's id and the leaf's name. Such a message fits into one part.
+   */
   readonly leaf?: { readonly id: string; readonly name: string };
 }
 
@@ -57,7 +59,7 @@ export interface TreeAskRequest extends TreeRequest {
 }
 
 export interface BroadcastCommands {
-  /** A batch that had to be cut has a result for each message. */
+  /** A batch that had to be split has one result for each message. */
   send: { args: BroadcastRequest; answer: BroadcastResult | BroadcastResult[] | undefined };
   ask: { args: TreeAskRequest; answer: Tally };
   agreement: { args: { readonly timeoutMs: number }; answer: Agreement };
@@ -80,7 +82,8 @@ export class Broadcast implements Layer {
   readonly #port: LayerPort;
   readonly #parts: ForwarderParts;
   /**
-   * By the message's id. Not sorted by age: a message that is repeated to us is older than others before it.
+   * The forwarders, by message id. They are not sorted by age, because a message that is resent to us is older than
+   * some that arrived before it.
    */
   readonly #forwarders = new Map<string, Forwarder>();
   /** The forwarders with work left to do. */
@@ -99,11 +102,11 @@ export class Broadcast implements Layer {
   readonly #ordered: OrderedReceiver;
   /** Created with the first ordered message. */
   #gaps: GapRepair | undefined;
-  /** When the first of all forwarders is to be forgotten, or earlier. */
+  /** A lower bound on the time at which the next forwarder is to be forgotten. */
   #forgetMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
   #bytes = 0;
-  /** Requests of our program that have no result yet. */
+  /** The number of our program's requests that have no result yet. */
   #requests = 0;
   /** Bytes that others have asked for in the second that began at #askedFromMs. */
   #askedBytes = 0;
@@ -120,7 +123,7 @@ export class Broadcast implements Layer {
       mayBatch: () => port.allReadBatches?.(false) === true,
       begin: (message) => this.#begin(message),
       progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
-      // For the leaves of this member: the parts are not put together here.
+      // Pass the whole message on for this member's leaves, because the sender does not reassemble its own parts.
       uploaded: (id, data) => void port.deliverBroadcast(id, port.self.name, data),
     });
     this.#parts = {
@@ -176,8 +179,8 @@ export class Broadcast implements Layer {
   #send(request: BroadcastRequest, answer: (result: BroadcastResult | Error | undefined) => void): void {
     const { data, leaf } = request;
     if (leaf) {
-      // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
-      // member gets it once. It is network input, so it is refused rather than queued.
+      // A leaf that lost its core member repeats the message through another one. The message keeps its id, so each
+      // member gets it once. When there is no space, it is refused rather than queued, because it is network input.
       if (!this.#forwarders.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
       else
         this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>
@@ -226,7 +229,7 @@ export class Broadcast implements Layer {
    * messages.
    */
   #begin(own: OwnMessage): Forwarder {
-    // With the fields in the order of a parsed message, V8 sees one shape.
+    // List the fields in the same order as in a parsed message, so that V8 sees one object shape.
     const message: TreeMessage = {
       kind: KIND.message,
       id: own.id,
@@ -263,7 +266,7 @@ export class Broadcast implements Layer {
     }
     const known = this.#forwarders.get(message.id);
     if (message.kind === KIND.message) {
-      // Streams are paced by the transport.
+      // Known messages and long ones skip the backlog. Long ones come on streams, which the transport paces.
       if (known !== undefined || message.data.length > PACKET_BYTES_MAX) this.#accept(from, message);
       else if (!this.#backlog.add(nowMs, from, message)) this.#port.refuse();
     } else if (known !== undefined) {
@@ -307,7 +310,10 @@ export class Broadcast implements Layer {
     return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#forwarders);
   }
 
-  /** Member lists differ at times, so a message may miss a member. The next probe ack reveals the gap to it. */
+  /**
+   * Requests the messages that the digest in a probe ack shows to be missing. Member lists differ at times, so a
+   * message may have missed this member.
+   */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
     for (const id of missingFrom(nowMs, digest, this.#forwarders))
       if (!this.#transfers.mayBeUnderWay(nowMs, id)) this.#port.send(member, encodeShort(KIND.want, id, ALONE));
@@ -334,7 +340,7 @@ export class Broadcast implements Layer {
   }
 
   #forgetOld(nowMs: number): void {
-    // An iterator that does not advance retains every table that its Set has outgrown.
+    // Drop the iterator, because one that does not advance retains every hash table that its Set has outgrown.
     this.#evictions = undefined;
     this.#forgetMs = Number.POSITIVE_INFINITY;
     for (const forwarder of this.#forwarders.values()) {
@@ -365,7 +371,7 @@ export class Broadcast implements Layer {
   }
 
   #forget(forwarder: Forwarder): void {
-    // Whoever waits for its report gets one.
+    // End the forwarder first, so that whoever waits for its report gets one.
     forwarder.end();
     this.#forwarders.delete(forwarder.id);
     this.#active.delete(forwarder);

@@ -2,10 +2,10 @@ import type { Places } from '../../protocol/layer.ts';
 import { mixBits } from '../../util/hash.ts';
 
 /**
- * Members are ordered by their positions, which are 32-bit hashes of their names. An interval of level n
- * contains all members whose positions have the same first 3 n bits. So level 0 contains all members, and
- * each interval consists of eight intervals of the next level. The borders are the same for all members, even
- * if one of them does not know all others.
+ * Members are ordered by their positions, which are 32-bit hashes of their names. An interval of level n contains all
+ * members whose positions have the same first 3 n bits. So level 0 contains all members, and each interval consists of
+ * eight intervals of the next level. The boundaries are the same for all members, even if one of them does not know all
+ * others.
  */
 export interface Interval {
   readonly level: number;
@@ -14,7 +14,7 @@ export interface Interval {
 }
 
 const BITS = 3;
-/** At this level all 32 bits are the same. Several members may still have the same position. */
+/** The deepest level, at which all 32 bits are fixed. Several members may still share one position. */
 export const LEVEL_MAX = 11;
 /** A message of this level is only for its receiver, who does not pass it on. */
 export const ALONE = 12;
@@ -43,9 +43,9 @@ export function rangeOf(places: Places, { level, start }: Interval): readonly [n
 }
 
 /**
- * The indexes of the members in an interval, in an order that depends on the seed. All members compute the same
- * order. So with a message's id as the seed, each message has a different tree, and two members that need somebody
- * for the same interval choose the same member.
+ * The indexes of the members in an interval, in an order that depends on the seed. All members compute the same order.
+ * So with a message's id as the seed, each message has a different tree, and two members that need a delegate for the
+ * same interval choose the same member.
  */
 export function* inTurn(places: Places, interval: Interval, seed: string): Generator<number> {
   const [first, end] = rangeOf(places, interval);

@@ -30,11 +30,13 @@ export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as co
 
 /** A message with more data than this goes by stream, bytes. */
 export const PACKET_BYTES_MAX = 1200;
-/** How long the sender waits for a report, ms. A receiver derives the message's age from the remainder. */
+/**
+ * How long the sender waits for a report, ms. A receiver derives the message's age from how much of this time remains.
+ */
 export const REPORT_MS = 8000;
 /** Maximum number of silent members that a message lists, so that the receiver need not detect them again. */
 export const AVOIDED_MAX = 8;
-/** Longest data that is not a batch: a part with its header, and some room. */
+/** The maximum size of data that is not a batch, bytes: a part with its header, plus a margin. */
 const DATA_BYTES_MAX = 70_000;
 /** The maximum total size of the names in a report, bytes. */
 const NAMES_BYTES_MAX = 1024;
@@ -66,7 +68,7 @@ export interface TreeMessage {
   /** The receiver passes the message on to all members of its own interval of this level (interval.ts). */
   readonly level: number;
   /**
-   * How often the message was sent to the receiver, from 1 up. An immediate answer echoes it, so that the sender can
+   * The number of this transmission to the receiver, from 1 up. An immediate answer echoes it, so that the sender can
    * measure the round trip. 0: the time is not measured.
    */
   readonly attempt: number;
@@ -74,11 +76,11 @@ export interface TreeMessage {
   readonly isRequest: boolean;
   readonly isPart: boolean;
   readonly isBatch?: boolean;
-  /** If undefined, the message does not wait for an earlier one. */
+  /** The message's place in its sender's order. If undefined, the message does not wait for an earlier one. */
   readonly place: Place | undefined;
   /** How long the sender waits for an ack, ms. */
   readonly waitMs: number;
-  /** How long it waits for a report, ms. */
+  /** How long the sender waits for a report, ms. */
   readonly timeMs: number;
   /** Positions of members that did not answer lately. */
   readonly avoided: readonly number[];
@@ -88,9 +90,9 @@ export interface TreeMessage {
 
 /** The place of a message in the order of its sender. */
 export interface Place {
-  /** Count in the id of the ordered message before this one. */
+  /** The counter in the id of the previous ordered message. */
   readonly before: number;
-  /** How much earlier that one was sent, ms; at most AGO_MS_MAX. */
+  /** How much earlier the previous ordered message was sent, ms; at most AGO_MS_MAX. */
   readonly agoMs: number;
 }
 export const AGO_MS_MAX = 0xffff;

@@ -6,18 +6,18 @@ import { AGO_MS_MAX, type Place } from './message.ts';
 export const ORDER_MS = 5000;
 /** The wait for a message that may have been sent before its sender knew this member, ms. */
 export const JOIN_ORDER_MS = 1000;
-/** Messages that wait at the same time, and how many bytes they may have together. */
+/** The maximum number of messages that wait at the same time, and their maximum total size in bytes. */
 export const ORDERED_MAX = 1024;
 export const ORDERED_BYTES_MAX = 64 * 1024 * 1024;
-/** Senders whose last message is remembered. */
+/** The maximum number of senders whose last message is remembered. */
 const SENDERS_MAX = 4096;
 
-/** Gives the ordered messages of this member their places. */
+/** Assigns each ordered message of this member its Place in the order. */
 export class OrderedSender {
   #lastCount = 0;
   #lastMs = Number.NEGATIVE_INFINITY;
 
-  /** `count` is that of the message's id. */
+  /** Returns the place of the next message. `count` is the counter in its id. */
   next(nowMs: number, count: number): Place {
     const place = { before: this.#lastCount, agoMs: Math.min(AGO_MS_MAX, nowMs - this.#lastMs) };
     this.#lastCount = count;
@@ -26,12 +26,12 @@ export class OrderedSender {
   }
 }
 
-/** What the first waiting message of a sender waits for. */
+/** The gap of missing messages in front of a sender's first waiting message. */
 export interface Gap extends Place {
-  /** Counts of the last message that was passed on, and of the waiting one. */
+  /** The id counters of the last delivered message, and of the waiting message. */
   readonly last: number;
   readonly count: number;
-  /** Stops waiting. */
+  /** Gives up on the missing messages. */
   readonly skip: () => void;
 }
 
@@ -50,7 +50,7 @@ interface Waiting extends Place {
 export class OrderedReceiver {
   /** Counter of the last delivered message, by the sender's boot id. */
   readonly #last = new BoundedMap<number, number>(SENDERS_MAX);
-  /** The oldest first. */
+  /** The waiting messages, the oldest first. */
   readonly #waiting = new Set<Waiting>();
   /** The waiting messages whose timeout is only JOIN_ORDER_MS, the oldest first. */
   readonly #impatient = new Set<Waiting>();
@@ -70,7 +70,10 @@ export class OrderedReceiver {
     return this.#waiting.size > 0;
   }
 
-  /** By the sender's boot id. Messages from before a sender's first message to us are not a gap. */
+  /**
+   * Returns the current gaps, by the sender's boot id. Messages that precede the first one that we got from a sender do
+   * not count as a gap.
+   */
   gaps(): Map<number, Gap> {
     const gaps = new Map<number, Gap>();
     for (const one of this.#waiting) {
@@ -103,7 +106,7 @@ export class OrderedReceiver {
     this.#waiting.add(one);
     this.#bytes += bytes;
     this.#passReady(bootId);
-    // What was sent long ago, or before our start, does not arrive any more.
+    // Do not wait for a predecessor that was sent long ago, or before our start, because it will not arrive any more.
     if (agoMs > ORDER_MS || (last === undefined && agoMs > nowMs)) this.#stopWaiting(one);
     while (this.#waiting.size > ORDERED_MAX || this.#bytes > ORDERED_BYTES_MAX) this.#stopWaitingForOldest();
     return true;
@@ -136,7 +139,7 @@ export class OrderedReceiver {
     }
   }
 
-  /** Passes on all messages of a sender that miss no earlier one. */
+  /** Delivers all waiting messages of a sender that have no missing predecessor. */
   #passReady(bootId: number): void {
     const isReady = (one: Waiting): boolean => {
       const last = this.#last.get(bootId);
@@ -159,7 +162,7 @@ export class OrderedReceiver {
   }
 }
 
-/** Counts begin again at 0 after 2^32 messages. */
+/** Compares two id counters, which wrap around to 0 after 2^32 messages. */
 function isBefore(count: number, other: number): boolean {
   return ((count - other) | 0) < 0;
 }

@@ -27,9 +27,9 @@ export interface OutgoingPort {
   readonly mayBatch: () => boolean;
   /** Sends a message along its tree. */
   readonly begin: (message: OwnMessage) => Forwarder;
-  /** So many bytes of a long message have reached the members. */
+  /** Reports that `done` of the `size` bytes of a long message have reached the members. */
   readonly progress: (done: number, size: number) => void;
-  /** All parts of a long message were sent. */
+  /** Called when all parts of a long message have been sent. */
   readonly uploaded: (id: string, data: Uint8Array) => void;
 }
 
@@ -68,7 +68,7 @@ export class Outgoing {
     this.#port = port;
   }
 
-  /** Messages in packets that are not confirmed yet. */
+  /** The number of messages in packets that are not confirmed yet. */
   get inFlight(): number {
     return this.#packetWindow.size;
   }
@@ -170,7 +170,8 @@ export class Outgoing {
         REPORT_MS,
         parcel.finished,
       );
-      // Receivers wait only some seconds for an earlier message, and an upload may take minutes.
+      // Admit the next ordered message only now: receivers wait only a few seconds for an earlier message, and an
+      // upload may take minutes.
       this.#admitNextAfter(parcel);
     };
     return () => {

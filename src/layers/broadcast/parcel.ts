@@ -19,7 +19,7 @@ export interface Post {
 export class Parcel {
   readonly wantsReport: boolean;
   readonly isOrdered: boolean;
-  /** Its length may grow up to this. */
+  /** The size up to which the parcel may grow, bytes. */
   bytesMax = SHORT_BATCH_BYTES_MAX;
   isStarted = false;
   readonly #posts: Post[];
@@ -69,7 +69,7 @@ export class Parcel {
     return batch;
   }
 
-  /** Only the first call counts. */
+  /** Reports the parcel's posts as sent. Only the first call has an effect. */
   started(): void {
     if (this.isStarted) return;
     this.isStarted = true;

@@ -28,7 +28,7 @@ export interface ProgramQueue {
   cancel(payload: Uint8Array): void;
 }
 
-/** The program hears of the progress of a message this often at most, ms. */
+/** The minimum interval between two progress reports to the program about one message, ms. */
 const PROGRESS_MS = 100;
 /**
  * Number of scatter-gather request ids kept for deduplication, since a duplicate may arrive after the tree forgot it.
@@ -41,7 +41,7 @@ export class Receiver {
   readonly #queue: ProgramQueue | undefined;
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
-  /** Requests that the program has, by their numbers. */
+  /** The requests that were passed to the program, by their numbers. */
   readonly #requests = new Map<number, Forwarder>();
   /** The forwarders of requests that wait until a message is complete, by the id of that message. */
   readonly #awaited = new Map<string, Forwarder>();
@@ -76,7 +76,7 @@ export class Receiver {
       this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(forwarder, isDelivered));
   }
 
-  /** Returns the forwarder that has waited for this answer, if it still does. */
+  /** Takes the program's answer to a request. Returns the forwarder that waits for it, if there still is one. */
   answered({ id, outcome, data }: TreeAnswerRequest): Forwarder | undefined {
     const forwarder = this.#requests.get(id);
     this.#requests.delete(id);
@@ -169,7 +169,7 @@ export class Receiver {
     }
   }
 
-  /** This member's own answer to a request. */
+  /** Gives the forwarder this member's own answer to a request. */
   #conclude(forwarder: Forwarder, data: Uint8Array): void {
     const answer = combinedOf(forwarder.request as TreeRequest, this.#port.self.name, data);
     forwarder.answered(answer === undefined ? UNCONFIRMED : { ...DELIVERED, answer });

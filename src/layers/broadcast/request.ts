@@ -10,7 +10,7 @@ export const ASKED = { program: 0, members: 1, message: 2 } as const;
 
 /** The data of a message that is a request: kind of combination u8 | limit u16 | requestKind u8 | the request. */
 export interface TreeRequest extends Combination {
-  /** Of ASKED. */
+  /** A value of ASKED. */
   readonly requestKind: number;
   readonly text: Uint8Array;
 }

@@ -15,7 +15,7 @@ const GRACE_MS = 1000;
  * Members that have not answered recently, by position. They still get messages, but need not pass them on.
  */
 export class Silence {
-  /** Until when each one is avoided. The latest comes last. */
+  /** Until when each position is avoided, the latest last. */
   readonly #untilMs = new BoundedMap<number, number>(POSITIONS_MAX);
   /** When a member was last reported as silent. */
   readonly #reportedMs = new WeakMap<MemberRef, number>();
@@ -32,13 +32,16 @@ export class Silence {
     this.#reportedMs.set(member, nowMs);
   }
 
-  /** Until when to wait for the ack to a message of `sentMs`. A burst waits for a dead member only once. */
+  /**
+   * Until when to wait for the ack to a message that was sent at `sentMs`. A burst of messages waits for a dead member
+   * only once.
+   */
   graceUntilMs(member: MemberRef, sentMs: number): number {
     const hadGrace = sentMs - (this.#reportedMs.get(member) ?? Number.NEGATIVE_INFINITY) < GRACE_MS;
     return hadGrace ? sentMs : sentMs + GRACE_MS;
   }
 
-  /** The member has answered. */
+  /** Ends a member's silence, because it has answered. */
   ends(position: number): void {
     this.#untilMs.delete(position);
   }

@@ -1,6 +1,6 @@
 import { type Combination, combine } from './combine.ts';
 
-/** Names of silent members that a tally has at most. */
+/** The maximum number of names of silent members in a tally. */
 export const NAMES_MAX = 16;
 const NO_ANSWER = new Uint8Array(0);
 
@@ -20,7 +20,7 @@ export const NOBODY: Tally = { delivered: 0, unconfirmed: 0, silent: 0, names: [
 export const UNCONFIRMED: Tally = { ...NOBODY, unconfirmed: 1 };
 export const DELIVERED: Tally = { ...NOBODY, delivered: 1 };
 
-/** `count` members are silent; some of them have these names. */
+/** Creates a tally of `count` silent members, some of which have these names. */
 export function silentTally(count: number, ...names: readonly string[]): Tally {
   return { ...NOBODY, silent: count, names };
 }

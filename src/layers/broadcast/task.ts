@@ -6,13 +6,13 @@ export interface Asked {
   readonly member: MemberRef;
   /** When each attempt was made. */
   readonly sentMs: number[];
-  /** How often it was asked for its report. */
+  /** How many times the member was asked for its report. */
   requests: number;
-  /** It has the message, and will report. */
+  /** True when the member has the message, and will report. */
   isWorking: boolean;
-  /** Requests since its last answer. */
+  /** The number of report requests since its last answer. */
   unanswered: number;
-  /** A stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
+  /** True while a stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
   isStreaming: boolean;
   /** The last stream with the message has failed. */
   hasStreamFailed?: boolean;
@@ -30,16 +30,16 @@ export interface Task {
   readonly single: MemberRef | undefined;
   /** The members that were sent the message for this task, the current one last. */
   readonly asked: Asked[];
-  /** The current member has acknowledged the message, and will report. */
+  /** True when the current member has acknowledged the message, and will report. */
   isAcked: boolean;
   dueMs: number;
-  /** The current member got more time, because our own process was busy. */
+  /** True when the current member got more time, because our own process was busy. */
   isPostponed: boolean;
   /** Nothing is left to do. */
   isDone: boolean;
   /**
-   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent all the
-   * same: the link may be back.
+   * True when these members were reported as silent at once, because nobody reaches their zone. The message is sent all
+   * the same: the link may be back.
    */
   isWrittenOff: boolean;
 }

@@ -6,7 +6,7 @@ const MIN_MS = 10;
 const FIRST_MS = 100;
 /** The first timeout for members of other zones, ms. */
 const FIRST_FAR_MS = 300;
-/** Acks that are measured before they replace the round trips of probes. */
+/** The number of acks that must be measured before their round trips replace those of probes. */
 const MEASURED_MIN = 8;
 /** Bounds of the timeout for a message on a stream, ms. The upper one leaves time for a second delegate. */
 export const STREAM_MIN_MS = 500;
@@ -14,7 +14,7 @@ const STREAM_MAX_MS = 3000;
 /** The factor by which the remembered slowest transfer decays with each further transfer. */
 const STREAM_DECAY = 0.9;
 
-/** How long to wait for the ack to a message, from the acks that came before. */
+/** Estimates how long to wait for the ack to a message, from earlier acks. */
 export class Timeouts {
   readonly #view: LayerView;
   readonly #near = new RoundTrips();
@@ -28,14 +28,17 @@ export class Timeouts {
     this.#view = view;
   }
 
-  /** For a message in a packet, ms. `isFar`: to a member of another zone. */
+  /** The ack timeout for a message in a packet, ms. `isFar` is true for a member of another zone. */
   packetMs(isFar: boolean): number {
     if (isFar) return this.#far?.timeoutMs(MIN_MS) ?? FIRST_FAR_MS;
     if (this.#measured >= MEASURED_MIN) return this.#near.timeoutMs(MIN_MS);
     return Math.max(MIN_MS, this.#view.answerMs() ?? FIRST_MS);
   }
 
-  /** For a message on a stream, ms. Its time depends on the bandwidth and on concurrent streams. */
+  /**
+   * The ack timeout for a message on a stream, ms. The transfer time depends on the bandwidth and on concurrent
+   * streams.
+   */
   get streamMs(): number {
     return Math.min(STREAM_MAX_MS, Math.max(STREAM_MIN_MS, Math.ceil(2 * this.#slowestStreamMs)));
   }

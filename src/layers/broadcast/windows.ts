@@ -10,7 +10,9 @@ const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
 const MESSAGE_PACKETS_MIN = 8;
-/** A request leaves the window after this time, ms: by then it waits for programs, not for the network. */
+/**
+ * A request stops counting against the window after this time, ms: by then it waits for programs, not for the network.
+ */
 const REQUEST_MS = 500;
 
 /** Removes a message from its window. `isClean`: no member was silent. */
@@ -24,7 +26,7 @@ interface InFlight {
 /** Flow control for this member's messages that travel in packets. */
 export class PacketWindow {
   readonly #open = new Set<InFlight>();
-  /** The requests among them, the oldest first. */
+  /** The requests among the messages in flight, the oldest first. */
   readonly #requests = new Set<InFlight>();
   #packets = 0;
   /** The latency of the last message that was sent into an empty window. */
@@ -49,7 +51,7 @@ export class PacketWindow {
     return this.#packets < Math.min(PACKETS_MAX, PACKETS_MIN + PACKETS_PER_MS * this.#latencyMs);
   }
 
-  /** A message was sent to `members` members. */
+  /** Adds a message that was sent to `members` members to the window. Returns the function that removes it. */
   take(sinceMs: number, members: number, isRequest: boolean): Release {
     const one = { sinceMs, packets: Math.max(MESSAGE_PACKETS_MIN, members) };
     const isSample = this.#open.size === 0 && !isRequest;
@@ -68,10 +70,12 @@ export class PacketWindow {
   }
 }
 
-/** Parts in flight: at the start, and at most. */
+/** The initial and the maximum number of parts in flight. */
 const PARTS_FIRST = 2;
 export const PARTS_MAX = 8;
-/** A message counts as at least this many bytes, so its streams stay below a receiver's limit per host. */
+/**
+ * A message counts as at least this many bytes, so that the number of streams stays below a receiver's limit per host.
+ */
 const MESSAGE_BYTES_MIN = 20 * 1024;
 /** The window grows while parts reach all members faster than this, and shrinks when they are slower, ms. */
 const FAST_MS = 1500;

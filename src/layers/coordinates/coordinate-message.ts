@@ -65,7 +65,7 @@ export function parseSerfCoordinate(data: Uint8Array): Coordinate | undefined {
 /**
  * Returns the coordinate if it is possible: nobody is farther away than the longest accepted round trip.
  *
- * Impossible are non-finite numbers, components above 10 s, a height of 0 or less, and an error above 1.5.
+ * It rejects non-finite numbers, components above 10 s, a height of 0 or less, and an error above 1.5.
  */
 function possible(coordinate: Coordinate): Coordinate | undefined {
   const { vec, error, height, adjustment } = coordinate;

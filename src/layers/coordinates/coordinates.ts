@@ -15,7 +15,10 @@ export const COORDINATES_MAX = 16_384;
 
 /** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
-/** While all members answer within NEAR_S there are no distances to learn, and this many are enough. */
+/**
+ * The number of round trips that suffices while all members answer within NEAR_S, because there are then no distances
+ * to learn.
+ */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
 
@@ -38,7 +41,7 @@ export interface Distances {
   readonly rttMs: Float64Array;
 }
 
-/** Numbers of a coordinate in Places: its vector, error, height and adjustment. */
+/** How many numbers a coordinate takes in Places: its vector, error, height and adjustment. */
 export const PLACE_NUMBERS = DIMENSIONS + 3;
 
 /**
@@ -71,7 +74,7 @@ export const coordinates: LayerKind<undefined> = {
 class Coordinates implements Layer {
   readonly #port: LayerPort;
   readonly #vivaldi: Vivaldi;
-  /** By name. The member that answered last is at the end. */
+  /** The members' coordinates by name. The member that answered last is at the end. */
   readonly #places = new BoundedMap<string, Place>(COORDINATES_MAX);
   #trips = 0;
   /** Members whose last round trips were all longer than NEAR_S. Kept only until our coordinate has settled. */

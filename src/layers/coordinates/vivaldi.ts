@@ -65,8 +65,8 @@ export class Vivaldi {
   }
 
   /**
-   * A member answered after `roundTrip` seconds. `lately` are earlier round trips of this member; this one is
-   * added. Returns false, and changes nothing, when the numbers are impossible.
+   * Updates our coordinate after a member has answered in `roundTrip` seconds. `lately` holds that member's earlier
+   * round trips, and the new one is added to it. Returns false, and changes nothing, when the numbers are impossible.
    */
   update(other: Coordinate, roundTrip: number, lately: number[]): boolean {
     if (!isSound(other) || !(roundTrip >= 0 && roundTrip <= ROUND_TRIP_MAX)) return false;
@@ -100,7 +100,7 @@ export class Vivaldi {
     this.#next = (this.#next + 1) % ADJUSTMENT_WINDOW;
     let sum = 0;
     for (const each of this.#offsets) sum += each;
-    // Only half of it, because the other member adds its own half.
+    // Apply only half of the adjustment, because the other member adds its own half.
     const { vec, error, height } = this.own;
     this.own = { vec, error, height, adjustment: sum / (2 * ADJUSTMENT_WINDOW) };
   }

@@ -25,7 +25,7 @@ import { letterOf, UpdateLog } from './update-log.ts';
 export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
 export const LEASE_MS = 6000;
-/** Broadcasts that a leaf has asked for and that are not on their way yet. */
+/** The maximum number of broadcasts that a leaf has requested and that are not on their way yet. */
 export const WANTED_MAX = 1024;
 /** How often leases are checked. */
 const SWEEP_MS = 1000;
@@ -33,7 +33,7 @@ const SWEEP_MS = 1000;
 export const LEAF_FRAME_BYTES_MAX = 70_000;
 /** A cookie is valid for one to two of these periods, ms. */
 const COOKIE_MS = 30_000;
-/** Frames that are sent in one turn. The rest follows in the next one. */
+/** The maximum number of frames that are sent in one turn. The rest follows in the next turn. */
 const FRAMES_PER_TURN = 256;
 
 export interface AttachedLeaf {
@@ -41,7 +41,7 @@ export interface AttachedLeaf {
   /** Random ids of the leaf's process, and of its attempt to attach. */
   readonly bootId: number;
   readonly attempt: number;
-  /** The leaf has received the broadcasts up to this number of the log from other core members. */
+  /** The log number up to which the leaf has received the broadcasts from other core members. */
   readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
@@ -57,7 +57,7 @@ export interface AttachedLeaf {
 }
 
 export interface AttachedLeafPort {
-  /** A leaf has attached to this member, or has gone. */
+  /** Called when a leaf has attached to this member, or has gone. */
   changed(nowMs: number, name: string, isHere: boolean): void;
   frame(nowMs: number, leaf: AttachedLeaf, frame: Frame): void;
   /** Addresses of other core members for this leaf, encoded. */
@@ -81,12 +81,12 @@ export class AttachedLeaves {
   /** A random id of this process, by which a leaf recognizes it at a second address. */
   #bootId: number | undefined;
   #sweepMs = Number.POSITIVE_INFINITY;
-  /** The last check of leases was put off. */
+  /** True when the last check of leases was postponed. */
   #wasLate = false;
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  /** Without a secret one is drawn from the port, which is good enough only for simulations. */
+  /** Without a `secret`, one is drawn from the port's PRNG, which is good enough only for simulations. */
   constructor(port: LayerPort, host: AttachedLeafPort, secret: Uint8Array | undefined) {
     this.#port = port;
     this.#host = host;
@@ -133,7 +133,9 @@ export class AttachedLeaves {
     this.#plan(leaf);
   }
 
-  /** Sends a frame to a leaf. `done` learns whether it was confirmed. Returns false when too many wait. */
+  /**
+   * Sends a frame to a leaf. `done` learns whether it was confirmed. Returns false when too many frames are waiting.
+   */
   post(nowMs: number, leaf: AttachedLeaf, frame: Uint8Array, done?: (isThere: boolean) => void): boolean {
     if (leaf.channel.size >= 2 * FRAMES_MAX) {
       this.#port.refuse();
@@ -162,7 +164,7 @@ export class AttachedLeaves {
     this.#passOn(nowMs);
   }
 
-  /** A leaf lacks these broadcasts. */
+  /** Resends the broadcasts that a leaf has reported missing. */
   repeat(nowMs: number, leaf: AttachedLeaf, { fields }: Frame): void {
     while (fields.left > 0 && leaf.wanted.length < WANTED_MAX) {
       const number = this.#log.numberOf(idOf(fields.u32(), fields.u32()));
@@ -203,7 +205,7 @@ export class AttachedLeaves {
     const sameName = this.#byName.get(name);
     const known = this.#byAddress.get(address);
     if (known && known === sameName && known.bootId === bootId && known.attempt === attempt) {
-      // The answer was lost.
+      // The leaf has repeated its hello, so our welcome was lost. Send it again.
       this.#welcome(known);
       return;
     }
@@ -271,7 +273,7 @@ export class AttachedLeaves {
     const isEager = (flags & HEARTBEAT.eager) !== 0;
     // The leaf learns of earlier broadcasts from the ids in the pulses.
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
-    // An earlier heartbeat may arrive after this one.
+    // Never reset the flag, because an earlier heartbeat may arrive after this one.
     leaf.isEager ||= isEager;
     let position = this.#log.last;
     const ids: number[] = [];
@@ -345,7 +347,7 @@ export class AttachedLeaves {
     return this.#numberOf(`cookie ${address} ${period}`);
   }
 
-  /** A number above 0 that only this member can compute. */
+  /** Hashes a text with our secret to a number above 0, which only this member can compute. */
   #numberOf(text: string): number {
     this.#secret ??= Uint8Array.from({ length: 32 }, () => Math.floor(this.#port.random() * 256));
     const sum = new ByteReader(hmac(this.#secret, text));
@@ -353,5 +355,5 @@ export class AttachedLeaves {
   }
 }
 
-/** Membership updates are not for leaves. */
+/** Packets to leaves carry no piggybacked membership updates. */
 const BARE = { isBare: true };

@@ -39,7 +39,7 @@ export class Calls {
     return this.#asker.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** `done` gets undefined when there is no answer. */
+  /** Sends a request to another core member. `done` gets undefined when there is no answer. */
   ask(nowMs: number, to: MemberRef, subject: number, fields: readonly Uint8Array[], done: Done): void {
     if (to.name === this.#port.self.name) {
       this.#handle(nowMs, subject, new ByteReader(concatBytes(fields)), done);

@@ -4,21 +4,21 @@ import type { RetransmitTimeout } from './retransmit-timeout.ts';
 
 /** Bytes of a frame in one packet. */
 const PART_BYTES = 1200;
-/** Parts of a frame that are sent before the first of them is acknowledged. */
+/** The maximum number of unacknowledged parts of a frame. */
 const WINDOW = 32;
 /**
- * The least timeout before a part without an ack is retransmitted, ms. It doubles with each attempt, up to
+ * The minimum timeout before a part without an ack is retransmitted, ms. It doubles with each attempt, up to
  * REPEAT_MS_MAX.
  */
 const REPEAT_MS = 400;
 const REPEAT_MS_MAX = 5000;
-/** After so many attempts the frame is given up. */
+/** After this many attempts the frame is given up. */
 const ATTEMPTS = 8;
-/** Frames on their way at the same time. The next one has to wait. */
+/** The maximum number of frames in flight. Further frames have to wait. */
 export const FRAMES_MAX = 64;
-/** Frames whose parts have not all arrived. */
+/** The maximum number of partly received frames. */
 const UNFINISHED_MAX = 8;
-/** Frames that arrived before an earlier one. */
+/** The maximum number of frames that may arrive ahead of a missing earlier frame. */
 const AHEAD_MAX = 1024;
 
 interface Outgoing {
@@ -26,14 +26,14 @@ interface Outgoing {
   readonly data: Uint8Array;
   readonly count: number;
   readonly done: ((isThere: boolean) => void) | undefined;
-  /** 1 for each part that is there. */
+  /** 1 for each part that has arrived. */
   readonly got: Uint8Array;
-  /** All parts before this one are there. */
+  /** The index of the first missing part. All earlier parts have arrived. */
   first: number;
   /** The next part that was not sent yet. */
   next: number;
   attempts: number;
-  /** When a part of this frame was last sent for the first time. Retransmissions do not count. */
+  /** When the most recent part of this frame was first transmitted. Retransmissions do not count. */
   sentMs: number;
   dueMs: number;
 }
@@ -46,13 +46,13 @@ interface Incoming {
 export interface ChannelPort {
   /** Sends a packet to the other side. */
   send(body: Uint8Array): void;
-  /** A frame has arrived, once. */
+  /** Called once for each frame that has arrived. */
   take(nowMs: number, frame: Uint8Array): void;
 }
 
 /**
- * Frames between a leaf and one of its core members. They arrive, or the sender learns that they did not. It
- * uses only packets, because nobody can open a stream to a leaf behind a router.
+ * Carries frames between a leaf and one of its core members. A frame arrives, or the sender learns that it did not. The
+ * channel uses only packets, because nobody can open a stream to a leaf behind a router.
  */
 export class LeafChannel {
   readonly #session: number;
@@ -63,7 +63,7 @@ export class LeafChannel {
   readonly #outgoing = new Map<number, Outgoing>();
   #incoming: Map<number, Incoming> | undefined;
   #lastNumber = 0;
-  /** All frames up to this one have arrived, and these later ones. */
+  /** All frames up to the number `#arrived` have arrived. The next field holds the later ones that have arrived too. */
   #arrived = 0;
   #ahead: Set<number> | undefined;
   /** When tick() is due. */
@@ -76,7 +76,7 @@ export class LeafChannel {
     this.#bytesMax = bytesMax;
   }
 
-  /** Frames on their way. Wait with the next one when there are FRAMES_MAX. */
+  /** The number of frames in flight. When it reaches FRAMES_MAX, wait before you post the next one. */
   get size(): number {
     return this.#outgoing.size;
   }
@@ -100,7 +100,7 @@ export class LeafChannel {
     this.#proceed(nowMs, frame);
   }
 
-  /** The other side has sent a part of a frame. Returns false when it is malformed or there is no space. */
+  /** Handles a part of a frame from the other side. Returns false when it is malformed or there is no space. */
   onPart(nowMs: number, message: LeafMessage): boolean {
     const number = message.word(0);
     const place = message.word(1);
@@ -113,7 +113,7 @@ export class LeafChannel {
     return true;
   }
 
-  /** The other side has got a part. */
+  /** Handles the other side's acknowledgement of a part. */
   onGot(nowMs: number, message: LeafMessage): void {
     const frame = this.#outgoing.get(message.word(0));
     const index = message.word(1);
@@ -144,7 +144,7 @@ export class LeafChannel {
     this.#plan();
   }
 
-  /** The session is over. */
+  /** Closes the channel when the session is over. */
   close(): void {
     for (const frame of [...this.#outgoing.values()]) this.#end(frame, false);
   }

@@ -12,13 +12,13 @@ const REPEAT_SOON_MS = 2000;
 const REPEAT_MS = 30_000;
 /** An entry that was not announced again for this long is forgotten, ms. */
 const RECORD_MS = 100_000;
-/** The list of members is read again after a change, but not more often than this, ms. */
+/** The minimum interval at which the member list is read again after changes, ms. */
 const OWNERS_MS = 500;
 /** The interval between two scans for expired entries, ms. */
 const FORGET_MS = 10_000;
-/** So many names fit into a packet, if they are not very long. */
+/** The number of names per message. This many fit into a packet, if they are not very long. */
 const NAMES_PER_MESSAGE = 32;
-/** Core members that are tried for one leaf. It has two, and for a moment three. */
+/** The maximum number of core members that are tried for one leaf. A leaf has two, and briefly three. */
 const CORES_MAX = 4;
 
 interface Own {
@@ -34,7 +34,10 @@ export class Directory {
   readonly #port: LayerPort;
   /** The leaves of this member. */
   readonly #own = new Map<string, Own>();
-  /** The leaves whose directory this member is, each with its core members and the expiry of that entry. */
+  /**
+   * The leaves for which this member keeps the directory entry, each with its core members and the expiry of that
+   * entry.
+   */
   readonly #records = new Map<string, Map<string, number>>();
   #members: Rendezvous<MemberRef> | undefined;
   #membersMs = 0;
@@ -51,7 +54,7 @@ export class Directory {
     return this.#records.size;
   }
 
-  /** A leaf has attached to this member, or has gone. */
+  /** Notes that a leaf has attached to this member, or has gone. */
   noteOwn(nowMs: number, name: string, isHere: boolean): void {
     if (isHere) {
       this.#own.set(name, { owner: '', notifyMs: nowMs });
@@ -62,19 +65,19 @@ export class Directory {
     this.#notify(nowMs, this.owner(nowMs, name), [name], false);
   }
 
-  /** The list of members has changed, so other members may be chosen for our leaves. */
+  /** Call this when the member list has changed, because other members may now keep the entries of our leaves. */
   membersChanged(nowMs: number): void {
     this.#isChanged = true;
     if (this.#own.size > 0) this.dueMs = Math.min(this.dueMs, nowMs + OWNERS_MS);
   }
 
-  /** Another member says where leaves are. */
+  /** Handles another member's notice about which leaves are attached to it. */
   onNotified(nowMs: number, from: MemberRef, fields: ByteReader): void {
     const isHere = fields.u8() === 1;
     while (fields.left > 0) this.#note(nowMs, fields.text(), from.name, isHere);
   }
 
-  /** The core members of a leaf for which this member was chosen. */
+  /** The core members of a leaf whose directory entry this member keeps. */
   coresOf(nowMs: number, name: string): string[] {
     const cores = [...(this.#records.get(name) ?? [])];
     return cores.flatMap(([core, untilMs]) => (untilMs > nowMs ? [core] : [])).slice(0, CORES_MAX);

@@ -24,9 +24,9 @@ import {
 } from './message.ts';
 import { deliveryError, UnicastRouter } from './unicast.ts';
 
-/** Other core members that a leaf knows, in case its own ones fail. */
+/** The maximum number of other core members that a leaf is told about, in case its own ones fail. */
 const PLACES_MAX = 24;
-/** Requests of leaves that the program has not answered yet. */
+/** The maximum number of requests from leaves that the program has not answered yet. */
 const REQUESTS_MAX = 1024;
 const FIND_TIMEOUT = 'ERR_TIMEOUT find: the member that stores the location of this leaf has not replied in time';
 
@@ -52,7 +52,7 @@ export interface LeafAnswer {
 export interface Asker {
   readonly session: number;
   readonly name: string;
-  /** The IP address from which it speaks. */
+  /** The IP address from which the leaf sends. */
   readonly host: string;
 }
 
@@ -66,10 +66,10 @@ export interface LeavesCommands {
 }
 
 /**
- * The side of a core member for leaves: nodes that hold no list of members (docs/leaves.md). A leaf attaches to two
- * core members, which pass broadcasts on to it and do on its behalf whatever needs the member list. Its commands are
- * `send`, `find`, `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A request of a leaf
- * for the program comes as an event: its number (f64), then the request.
+ * The layer with which a core member serves leaves, which are nodes that hold no member list (docs/leaves.md). A leaf
+ * attaches to two core members, which pass broadcasts on to it and do on its behalf whatever needs the member list. Its
+ * commands are `send`, `find`, `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A
+ * request of a leaf for the program comes as an event: its number (f64), then the request.
  */
 export const leaves: LayerKind<LeavesOptions | undefined> = {
   id: LEAVES_LAYER,
@@ -85,7 +85,7 @@ class Leaves implements Layer {
   readonly #directory: Directory;
   readonly #calls: Calls;
   readonly #unicasts: UnicastRouter;
-  /** The requests that the program has, by their numbers, the oldest first. */
+  /** The requests that were passed to the program, by their numbers, the oldest first. */
   readonly #requests = new BoundedMap<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>(
     REQUESTS_MAX,
   );
@@ -216,13 +216,16 @@ class Leaves implements Layer {
   }
 
   #answer(leaf: AttachedLeaf, requestId: number, isDone: boolean, data: Uint8Array, nowMs = this.#nowMs): void {
-    // It may have gone in the meantime.
+    // The leaf may have gone in the meantime.
     if (this.#leaves.find(leaf.name) !== leaf) return;
     const outcome = Uint8Array.of(isDone ? OUTCOME.done : OUTCOME.failed);
     this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.answer, requestId, outcome, data));
   }
 
-  /** The core members of a leaf. Empty: there is no such leaf. undefined: its directory has not replied. */
+  /**
+   * The core members of a leaf. An empty list means that there is no such leaf, and undefined that the member with its
+   * directory entry has not replied.
+   */
   #find(nowMs: number, name: string, done: (cores: string[] | undefined) => void): void {
     this.#calls.ask(nowMs, this.#directory.owner(nowMs, name), SUBJECT.find, [textField(name)], (answer) => {
       const fields = new ByteReader(answer ?? new Uint8Array(0));

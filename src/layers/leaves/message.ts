@@ -49,11 +49,11 @@ const WORDS: readonly number[] = [3, 1, 1, 1, 2, 1, 0, 2, 2, 0];
 export const REFUSED = { full: 0, nameTaken: 1 } as const;
 
 export const HEARTBEAT = {
-  /** "Send me all broadcasts." Only one of the core members does this. */
+  /** "Send me all broadcasts." A leaf asks only one of its core members for this. */
   eager: 1,
   /** Requests the ids of the latest broadcasts. */
   ids: 2,
-  /** Requests other core members. */
+  /** Requests the addresses of other core members. */
   places: 4,
 } as const;
 
@@ -67,7 +67,7 @@ export interface LeafMessage {
   /** A session, a cookie or a leaf's boot id. */
   readonly number: number;
   word(index: number): number;
-  /** Everything behind so many words. */
+  /** Returns the bytes that follow the first `words` words. */
   after(words: number): Uint8Array;
 }
 
@@ -182,9 +182,9 @@ export const DELIVERY = {
   absent: 2,
   /** Too many frames wait for the leaf, so it was not sent. */
   full: 3,
-  /** It was not confirmed in time, and may have arrived. */
+  /** The message was not confirmed in time, but may have arrived. */
   unknown: 4,
 } as const;
 
-/** Ids of received messages that are remembered. A copy on another route follows within seconds. */
+/** The number of ids of received messages that are remembered. A duplicate on another route follows within seconds. */
 export const UNICAST_IDS_MAX = 65_536;

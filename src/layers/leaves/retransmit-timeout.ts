@@ -3,15 +3,16 @@ const FADING = 0.75;
 const WAIT_MS_MAX = 5000;
 
 /**
- * How long to wait for an answer. On a busy machine answers take long, and eager retransmissions would add to its load.
+ * Estimates how long to wait for an answer. On a busy machine answers take long, and eager retransmissions would add to
+ * its load.
  */
 export class RetransmitTimeout {
   #answerMs = 0;
   #doubtfulMs = 0;
 
   /**
-   * Records a round-trip time, measured from the first transmission. After a retransmission the first one may have been
-   * lost, so the sample counts only if a second answer arrives.
+   * Records a round-trip time, measured from the first transmission. If there was a retransmission, the first
+   * transmission may have been lost, so the sample counts only if a second answer arrives.
    */
   note(ms: number, isRepeated: boolean): void {
     if (isRepeated) this.#doubtfulMs = ms;
@@ -24,7 +25,7 @@ export class RetransmitTimeout {
     this.#doubtfulMs = 0;
   }
 
-  /** At least `leastMs`, and twice the time that answers took lately. */
+  /** The timeout: twice the time that recent answers took, but at least `leastMs`. */
   waitMs(leastMs: number): number {
     return Math.min(WAIT_MS_MAX, Math.max(leastMs, 2 * this.#answerMs));
   }

@@ -12,7 +12,10 @@ const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 export interface Unicast {
   readonly to: string;
   readonly from: string;
-  /** The same on each route that is tried, so the receiver drops copies. 0: the sender has no ids. */
+  /**
+   * The message's id. It is the same on each route that is tried, so the receiver drops duplicates. 0: the sender has
+   * no ids.
+   */
   readonly id: number;
   readonly data: Uint8Array;
 }

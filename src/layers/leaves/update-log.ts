@@ -5,9 +5,12 @@ import { encodeFrame, FRAME, textField, words } from './message.ts';
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */
 export const UPDATES_MAX = 4096;
 export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
-/** The limit while a leaf is behind. It is higher because batches arrive much faster than a leaf takes messages. */
+/**
+ * The limit on kept broadcasts while a leaf is behind. It is higher because batches arrive much faster than a leaf
+ * takes messages.
+ */
 export const UPDATES_UNSENT_MAX = 131_072;
-/** Within this time, a leaf that has lost both core members has found others, ms. */
+/** How long a broadcast is kept, ms. A leaf that has lost both core members finds others within this time. */
 export const UPDATE_MS = 30_000;
 
 export interface LoggedUpdate {
@@ -24,21 +27,24 @@ export interface LoggedUpdate {
 /** The last broadcasts, numbered from 1 up. */
 export class UpdateLog {
   readonly #updates = new Fifo<LoggedUpdate>();
-  /** By their ids, up to the number `#indexed`. It is filled on demand, because most members have no leaves. */
+  /**
+   * The log numbers of the broadcasts by their ids, up to the number `#indexed`. It is filled on demand, because most
+   * members have no leaves.
+   */
   readonly #numbers = new Map<string, number>();
   #indexed = 0;
   #bytes = 0;
-  /** Number of the last one. */
+  /** The log number of the latest broadcast. */
   last = 0;
-  /** Number of the first one that a leaf is still to be sent. */
+  /** The log number of the first broadcast that some leaf has not been sent yet. */
   firstUnsent = Number.POSITIVE_INFINITY;
 
-  /** Number of the first one that is still there. */
+  /** The log number of the oldest broadcast that is still kept. */
   get first(): number {
     return this.last - this.#updates.size + 1;
   }
 
-  /** When the oldest one may be forgotten. */
+  /** When the oldest broadcast may be forgotten. */
   get dueMs(): number {
     const oldest = this.#updates.first;
     return oldest ? oldest.atMs + UPDATE_MS : Number.POSITIVE_INFINITY;
@@ -66,7 +72,7 @@ export class UpdateLog {
     return this.#updates.at(number - this.first);
   }
 
-  /** Number of the last one before this time. */
+  /** The log number of the last broadcast before this time. */
   before(ms: number): number {
     let number = this.last;
     while ((this.at(number)?.atMs ?? Number.NEGATIVE_INFINITY) >= ms) number--;

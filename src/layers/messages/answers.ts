@@ -8,10 +8,13 @@ import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 export const REQUESTS_UNANSWERED_MAX = 1024;
 /** Extra slots for requests about keys, services and operations, so that a stuck program cannot block those. */
 export const REQUESTS_RESERVED = 256;
-/** Replies that are kept in case they were lost, and their bytes. */
+/** The maximum number of replies that are kept in case they were lost, and their maximum total size in bytes. */
 export const REPLIES_MAX = 16_384;
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
-/** The caller's timeout starts with its last request. Sending to 10,000 members takes this long, ms. */
+/**
+ * The time that a caller needs to send its request to 10,000 members, ms. It is added to the caller's timeout, which
+ * starts only with its last request.
+ */
 const SENDING_MS = 5000;
 
 /** A request that waits for the program's answer. */
@@ -20,7 +23,10 @@ interface Open {
   readonly id: number;
   /** After this time nobody waits for the answer. */
   readonly endMs: number;
-  /** False while we do not know the asking member, which has just joined. */
+  /**
+   * True once the request was passed to the program. It stays false while we do not know the asking member, which has
+   * just joined.
+   */
   isEmitted: boolean;
 }
 
@@ -28,7 +34,7 @@ export interface AnswererPort {
   /** Passes a request to the application's thread. Returns false when `from` is no living member. */
   emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
-  /** Does a step of a key change and returns the answer; undefined when the program gives it. */
+  /** Does a step of a key change and returns the answer; undefined when the program will answer instead. */
   keyStep(nowMs: number, data: Uint8Array): Uint8Array | undefined;
   refuse(): void;
 }
@@ -37,7 +43,7 @@ export interface AnswererPort {
 export class Answerer {
   readonly #port: AnswererPort;
   readonly #open = new Map<string, Open>();
-  /** They are sent again when a request is repeated. */
+  /** Our recent replies. They are sent again when a request is repeated. */
   readonly #replies = new Map<string, Uint8Array>();
   readonly #oldestReplies = new Fifo<{ readonly key: string; readonly endMs: number }>();
   #replyBytes = 0;
@@ -46,7 +52,7 @@ export class Answerer {
     this.#port = port;
   }
 
-  /** `isNew`: this envelope has arrived for the first time. */
+  /** Handles a request. `isNew` is true when its envelope has arrived for the first time. */
   request(nowMs: number, { id, from, data }: Envelope, isNew: boolean): void {
     const key = `${id} ${from}`;
     const [known, reply] = [this.#open.get(key), this.#replies.get(key)];
@@ -81,7 +87,7 @@ export class Answerer {
       this.#answer(nowMs, open, Uint8Array.of(OUTCOME.answer));
   }
 
-  /** The program has answered. */
+  /** Sends the program's answer to a request. */
   answer(nowMs: number, from: string, id: number, outcome: number, data: Uint8Array): void {
     const open = this.#open.get(`${id} ${from}`);
     if (open !== undefined) this.#answer(nowMs, open, outcomeOf(outcome, data));

@@ -23,7 +23,7 @@ export class FirstContacts {
     this.dueMs ??= nowMs + WAIT_MS;
   }
 
-  /** A member has asked for our clock. */
+  /** Call this when a member has asked for our clock. */
   onAsked(member: MemberRef): void {
     this.#known.add(member);
     const over = this.#waiting.filter((one) => one.member === member);

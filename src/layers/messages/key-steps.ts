@@ -28,7 +28,9 @@ export const KEY_STEP = {
  */
 export const ROTATION_MS = 30_000;
 
-/** Failed members that are remembered, for how long (ms), and how many of them an answer names. */
+/**
+ * The maximum number of failed members that are remembered, for how long (ms), and how many of them an answer names.
+ */
 const FAILED_MAX = 1024;
 const FAILED_MS = 24 * 3600 * 1000;
 const NAMED_MAX = 16;
@@ -55,7 +57,7 @@ export class KeySteps {
   #untilMs = 0;
   /** The failure times of members that have neither returned nor been given up, the oldest first. */
   readonly #failedMs = new BoundedMap<string, number>(FAILED_MAX);
-  /** The program saves the keys, so it answers a change when it has done so. */
+  /** True when the program saves the keys. It then answers a key change itself, after it has saved them. */
   isSavedByProgram = false;
 
   constructor(access: KeyAccess) {
@@ -72,7 +74,7 @@ export class KeySteps {
     this.#failedMs.set(name, nowMs);
   }
 
-  /** Does a step and returns the answer; undefined when the program gives it. */
+  /** Does a step and returns the answer; undefined when the program will answer instead. */
   handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
     const { keyring } = this.#access;
     if (keyring === undefined || !isFullyEncrypted(this.#access))

@@ -15,7 +15,10 @@ const NOTICE_MS = 10_000;
 
 interface SendOptions {
   readonly data?: Uint8Array;
-  /** The member at the address to which we answer. It can be reached even if it is no longer a member. */
+  /**
+   * The sender at the address to which we answer. We can reach it through this reference even if it is no longer a
+   * member.
+   */
   readonly by?: MemberRef;
   readonly isReliable?: boolean;
 }
@@ -62,7 +65,7 @@ class Messages implements Layer {
   readonly #asker: Asker;
   readonly #answerer: Answerer;
   readonly #keys: KeySteps;
-  /** Only with keys, because it costs time for each change of a member. */
+  /** Defined only when the node has encryption keys, because it costs time for each change of a member. */
   readonly memberChanged?: NonNullable<Layer['memberChanged']>;
   readonly #contacts = new FirstContacts();
   /** The parts that have timers. */
@@ -124,7 +127,7 @@ class Messages implements Layer {
       const asker = this.#port.find(envelope.from);
       if (asker) this.#contacts.onAsked(asker);
     } else if (envelope.kind === ENVELOPE.clockAnswer) this.#senders.onClockAnswer(nowMs, envelope);
-    // It has the id of a request that we sent, so it is not a replay.
+    // An answer needs no replay check, because it must have the id of a request that we sent.
     else if (envelope.kind === ENVELOPE.answer) this.#asker.onAnswer(envelope.id, envelope.from, envelope.data);
     else this.#senders.receive(nowMs, { envelope, by, isReliable });
   }
@@ -177,7 +180,7 @@ class Messages implements Layer {
     });
   }
 
-  /** The answer is the reason of a failure, or undefined. */
+  /** Sends a message with a topic. The answer is the reason of a failure, or undefined. */
   #sendTopic(
     nowMs: number,
     { to, frame, isReliable }: TopicUnicast,
@@ -191,7 +194,7 @@ class Messages implements Layer {
     } else {
       const done = (problem: string | undefined): void => {
         if (problem !== undefined || !isReliable) answer(problem);
-        // Through a command, so that the engine passes the present time and reads our timers afterwards.
+        // Go through a command, so that the engine passes the present time and reads our timers afterwards.
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
       const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);
@@ -199,7 +202,7 @@ class Messages implements Layer {
     }
   }
 
-  /** Returns false when the receiver does not run this layer. */
+  /** Sends an envelope. Returns false when the receiver does not run this layer. */
   #send(
     nowMs: number,
     kind: number,

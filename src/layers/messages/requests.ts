@@ -65,7 +65,7 @@ interface Ask {
   readonly silent: string[];
   readonly answers: MemberAnswer[];
   readonly timeoutMs: number;
-  /** Known after the last request was sent. */
+  /** The deadline for answers. It is set only after the last request was sent. */
   endMs: number;
   readonly done: (result: AskResult) => void;
 }
@@ -83,9 +83,7 @@ export interface AskerPort {
   send(nowMs: number, to: string, id: number, data: Uint8Array): boolean;
 }
 
-/**
- * The layers' requests: sends them a few at a time, repeats them until answered, and collects the answers.
- */
+/** Sends the layers' requests a few at a time, repeats them until answered, and collects the answers. */
 export class Asker {
   readonly #port: AskerPort;
   readonly #asksMax: number;
@@ -104,7 +102,7 @@ export class Asker {
     this.#port = port;
   }
 
-  /** Does not throw. The result is an Error when too many calls are running. */
+  /** Starts asking members. It does not throw. The result is an Error when too many calls are running. */
   ask(
     nowMs: number,
     { to, requestKind, data, timeoutMs }: AskRequest,
@@ -125,7 +123,7 @@ export class Asker {
     if (waiting.size > 0) this.tick(nowMs);
   }
 
-  /** Members have changed. Those that are gone now will not answer. */
+  /** Call this when members have changed. Those that are gone now will not answer. */
   onMembersChanged(nowMs: number): void {
     if (this.#asks.size === 0) return;
     this.#goneDueMs ??= nowMs + GONE_MS;
@@ -145,7 +143,7 @@ export class Asker {
     if (ask.waiting.size === 0) this.#finish(ask);
   }
 
-  /** A member has answered. */
+  /** Handles a member's answer. */
   onAnswer(id: number, name: string, data: Uint8Array): void {
     const ask = this.#asks.get(id);
     if (ask?.waiting.delete(name) !== true) return;

@@ -35,7 +35,7 @@ const REPAIR_EXCHANGES = 3;
 const RETRIES = 10;
 /**
  * While timers are late, an exchange is postponed at most SHED_MAX times in a row. A regular exchange is postponed by
- * the second value each time, ms.
+ * SHED_PAUSE_MS each time.
  */
 const SHED_MAX = 10;
 const SHED_PAUSE_MS = 5000;

@@ -1,7 +1,7 @@
 import type { Suspicion, SuspicionOutcome, SuspicionStep } from './suspicion.ts';
 import type { TableView } from './table-view.ts';
 
-/** The log keeps at most this many suspicions, each for at most the time below. */
+/** The log keeps at most SUSPICIONS_KEPT suspicions, each for at most SUSPICION_KEPT_MS. */
 export const SUSPICIONS_KEPT = 128;
 export const SUSPICION_KEPT_MS = 3600 * 1000;
 const STEPS_MAX = 16;

@@ -371,8 +371,8 @@ export class RangeConversation implements Conversation {
     if (this.#tasks.length > 0 || !draft.isEmpty || isWaitedFor) {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
     }
-    // Nothing is left to send or to ask. The opener is always told so. A message to the acceptor is needed only to
-    // report what it does not cover yet.
+    // Nothing is left to send or to ask. The acceptor always tells the opener so. The opener replies only to report
+    // coverage that the acceptor lacks.
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);

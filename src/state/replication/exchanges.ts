@@ -17,7 +17,7 @@ const ACCEPTED_MAX = 8;
 const BATCH_BYTES = 256 * 1024;
 /** An exchange without any activity ends after this time, ms. */
 const SILENCE_MS = 15_000;
-/** Finished exchanges whose last packet is kept, in case it was lost. */
+/** The number of finished exchanges whose last packet is kept, so that it can be resent if it was lost. */
 const FINISHED_MAX = 64;
 
 /**
@@ -30,7 +30,7 @@ const NUMBER_SHIFT = 5;
 /** Maximum number of bytes in front of the message in a packet: id, flags and length. */
 const PACKET_HEAD_BYTES = 9;
 
-/** The problem of an exchange with a member that does not have the map. */
+/** The `problem` that is reported for an exchange with a member that does not have the map. */
 export const NO_MAP = 'the other side does not have the map';
 
 /** Direction of the records: 'pull' = to the node that started the exchange, 'push' = from it. */
@@ -71,12 +71,12 @@ interface Exchange {
   turns: number;
   /** Received messages that are not handled yet. */
   readonly inbox: Uint8Array[];
-  /** A reply was sent, and next() may return more. */
+  /** True when we have sent a reply, and next() may return further messages. */
   isSending: boolean;
   /** Messages that are ready, and whether a stream is being written. */
   outbox: Uint8Array[];
   isStreamOpen: boolean;
-  /** Whether our last message ends the exchange, from our side and from theirs. */
+  /** Whether the latest message ends the exchange: first for our own message, then for the peer's. */
   isLast: boolean;
   areTheyDone: boolean;
 }
@@ -110,7 +110,7 @@ export class Exchanges {
   readonly #exchanges = new Map<string, Exchange>();
   readonly #tickets = new Map<number, Exchange>();
   readonly #ready: Exchange[] = [];
-  /** The last packet of finished exchanges, by their keys. The oldest first. */
+  /** The last packet of each finished exchange, by exchange key, the oldest first. */
   readonly #lastPackets = new BoundedMap<string, Uint8Array>(FINISHED_MAX);
   #lastTicket = 0;
   #accepted = 0;
@@ -129,7 +129,7 @@ export class Exchanges {
     return false;
   }
 
-  /** True while any exchange with this member runs, also one that it has opened. */
+  /** True while any exchange with this member runs, including one that the member has opened. */
   isExchanging(peer: string): boolean {
     return [...this.#exchanges.values()].some((exchange) => exchange.peer === peer);
   }
@@ -168,7 +168,7 @@ export class Exchanges {
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
   }
 
-  /** Receives a message of an exchange. `isRepeated`: its sender has had no answer to it. */
+  /** Receives a message of an exchange. `isRepeated` marks a retransmission, sent because the sender got no answer. */
   receive(nowMs: number, peer: string, body: Uint8Array, isRepeated = false): void {
     const input = new MessageReader(body);
     const id = input.u32();
@@ -204,7 +204,7 @@ export class Exchanges {
     this.#ready.push(exchange);
   }
 
-  /** A stream was written, or writing failed. */
+  /** Call this when a stream has been written, or writing has failed. */
   sent(nowMs: number, ticket: number, isWritten: boolean): void {
     const exchange = this.#tickets.get(ticket);
     this.#tickets.delete(ticket);
@@ -244,13 +244,13 @@ export class Exchanges {
     }
   }
 
-  /** A member has said that it does not have the map. */
+  /** Call this when a member has answered that it does not have the map. */
   noteRefusal(nowMs: number, peer: string): void {
     for (const exchange of [...this.#exchanges.values()])
       if (exchange.peer === peer && exchange.isOpener) this.#end(nowMs, exchange, NO_MAP);
   }
 
-  /** Ends all. */
+  /** Ends all exchanges. */
   close(nowMs: number): void {
     for (const exchange of [...this.#exchanges.values()]) this.#end(nowMs, exchange, 'closed');
   }
@@ -369,7 +369,8 @@ export class Exchanges {
   }
 
   #flush(exchange: Exchange): void {
-    // The next batch is made after this one is written. So only one is in memory, however large the state is.
+    // The next batch is built only after the current one is written. So only one batch is in memory, however large the
+    // state is.
     if (exchange.isStreamOpen) return;
     const out = this.#head(exchange, exchange.isLast && !exchange.isSending ? FLAG.last : 0);
     for (const message of exchange.outbox) {
@@ -414,7 +415,9 @@ export class Exchanges {
   }
 }
 
-/** A store that reports the records that are read, which an exchange does only to send them. */
+/**
+ * Wraps a store so that each record that is read is reported to `sending`. An exchange reads records only to send them.
+ */
 function watched(store: ReconcileStore, sending: ExchangeOptions['sending']): ReconcileStore {
   const { hash, index, log, recent } = store;
   return {
@@ -431,7 +434,7 @@ function watched(store: ReconcileStore, sending: ExchangeOptions['sending']): Re
   };
 }
 
-/** A store that sends its records but accepts none. */
+/** Wraps a store so that it sends its records but accepts none. */
 function deaf(store: ReconcileStore): ReconcileStore {
   return {
     ...store,

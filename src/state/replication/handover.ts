@@ -6,9 +6,9 @@ import type { ReplicaPeers } from './replica-peers.ts';
 const HANDOVER_MS_MAX = 30_000;
 
 export interface HandoverRequest {
-  /** Gives up when no record has been sent for this long, ms. */
+  /** The handover gives up when no record has been sent for this long, ms. */
   readonly idleMs: number;
-  /** False when the cluster has no other live member, which might be about to announce the map. */
+  /** True when the cluster has another live member. Such a member might be about to announce the map. */
   hasCompany(): boolean;
   /** `isTaken` is true when another member has all records of this replica. */
   done(isTaken: boolean): void;
@@ -59,15 +59,16 @@ export class Handover {
     return false;
   }
 
-  /** The map was closed, so there is nothing left to lose. */
+  /** Cancels the handover when the map has been closed, because there is nothing left to lose. */
   cancel(): void {
     this.#request.done(true);
   }
 }
 
 /**
- * After an exchange that has sent records, runs a second one as confirmation. We may see the first complete before the
- * other side does. If we left then, the other side would conclude that the rest of the transfer was lost.
+ * After an exchange that has sent records, runs a second one as confirmation. The first exchange may be complete for us
+ * before it is for the other side. If we left then, the other side would conclude that the rest of the transfer was
+ * lost.
  */
 function confirmed(exchange: ComparisonsPort['exchange']): ComparisonsPort['exchange'] {
   return (nowMs, peer, report) =>

@@ -1,7 +1,8 @@
 import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
- * From this many writers in two gossip intervals on, routing through a hub takes fewer packets than sending directly.
+ * With at least this many writers within two gossip intervals, routing through a hub takes fewer packets than sending
+ * directly.
  */
 const BUSY_WRITERS = 12;
 /** A record that the hub has not sent back after this many gossip intervals is sent directly. */
@@ -10,8 +11,8 @@ const OVERDUE_INTERVALS = 2;
 /**
  * In a cluster that is too small for slices, each writer sends its records to every member: n² packets when all write.
  * While many members write, they send their records to one member instead, the hub, which forwards them to all in full
- * packets. The hub is the first member by name, and its program may be blocked. So a writer waits for its own record to
- * come back.
+ * packets. The hub is the first member by name. Its program may be blocked, so a writer checks that its own record
+ * comes back from the hub.
  */
 export class HubRoute {
   readonly #node: string;
@@ -21,7 +22,10 @@ export class HubRoute {
   readonly #writers = new Set<string>();
   #windowEndMs = 0;
   #busyUntilMs = 0;
-  /** Slots of the records that are with the hub, and when they are overdue, the earliest first. */
+  /**
+   * The slots of the records that we have sent to the hub, each with the time at which it is overdue, the earliest
+   * first.
+   */
   readonly #expected = new Map<number, number>();
 
   constructor(node: string, peers: ReplicaPeers, gossipMs: number) {
@@ -30,12 +34,12 @@ export class HubRoute {
     this.#gossipMs = gossipMs;
   }
 
-  /** When takeOverdue() has something. */
+  /** The time at which takeOverdue() next has records to return. */
   get dueMs(): number {
     return this.#expected.values().next().value ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A new record of this writer has arrived. */
+  /** Notes that a new record of this writer has arrived. */
   noteWriter(nowMs: number, writer: string): void {
     if (nowMs >= this.#windowEndMs) {
       this.#windowEndMs = nowMs + 2 * this.#gossipMs;
@@ -52,13 +56,13 @@ export class HubRoute {
     return this.#peers.announces(hub) ? hub : undefined;
   }
 
-  /** These records go to the hub now. */
+  /** Notes that these records are being sent to the hub, and should come back from it. */
   expect(nowMs: number, slots: Iterable<number>): void {
     for (const slot of slots)
       if (!this.#expected.has(slot)) this.#expected.set(slot, nowMs + OVERDUE_INTERVALS * this.#gossipMs);
   }
 
-  /** The record in this slot has come back, or was replaced. */
+  /** Notes that the record in this slot has come back from the hub, or was replaced. */
   confirm(slot: number): void {
     if (this.#expected.size > 0) this.#expected.delete(slot);
   }

@@ -2,15 +2,18 @@ import type { Prng } from '../../util/prng.ts';
 import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparisons.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 
-/** A replica of this age has found the other replicas, ms. It inherits the age of those that it was compared with. */
+/**
+ * A replica of this age, ms, is assumed to have found the other replicas. A replica inherits the age of those that it
+ * was compared with.
+ */
 const ESTABLISHED_MS = 10_000;
 /** Copies that were opened within this time of each other, ms, are equally new. */
 const TOGETHER_MS = 1000;
-/** Members that are asked at once whether they have just opened the map. */
+/** The number of members that are asked at once whether they have just opened the map. */
 const ASKED_AT_ONCE = 32;
 
 export interface InitialSyncPort extends ComparisonsPort {
-  /** True while something else that belongs to an up-to-date copy is still awaited. */
+  /** True while we still wait for something else that an up-to-date copy needs. */
   isWaiting(): boolean;
   /** True while an exchange with this member runs, whoever has opened it. */
   isExchanging(peer: string): boolean;
@@ -19,7 +22,9 @@ export interface InitialSyncPort extends ComparisonsPort {
   wallMs(): number;
 }
 
-/** `lostWith`: the member that was gone before it had sent us its whole copy. */
+/**
+ * The callback of the initial sync. `lostWith` names a member that disappeared before it had sent us its whole copy.
+ */
 export type Synced = (compared: number, lostWith?: string) => void;
 
 /** Compares a newly opened map with some members, so that a program knows when its copy is up to date. */
@@ -30,7 +35,7 @@ export class InitialSync {
   hasFinishedAny = false;
   #comparisons: Comparisons;
   readonly #waiting: Synced[] = [];
-  /** Members that have sent us a part of their copy while ours was new, with the oldest stamp in it. */
+  /** Members that have sent us a part of their copy while ours was new, each with the oldest timestamp in that part. */
   readonly #unfinished = new Map<string, number>();
   readonly #peers: ReplicaPeers;
   readonly #prng: Prng;
@@ -44,8 +49,8 @@ export class InitialSync {
   }
 
   /**
-   * Calls `done` when the map has been compared with three members, or with all when there are fewer. Its
-   * argument is their number. advance() does the work.
+   * Calls `done` when the map has been compared with three members, or with all when there are fewer. The argument of
+   * `done` is the number of those members. advance() does the work.
    */
   wait(done: Synced): void {
     this.#waiting.push(done);
@@ -56,14 +61,17 @@ export class InitialSync {
     this.#comparisons = new Comparisons(this.#prng, this.#port);
   }
 
-  /** An exchange has brought a shared record. */
+  /** Notes that an exchange has brought a shared record. */
   noteReceived(nowMs: number, peer: string, timeMs: number): void {
     const oldestMs = this.#unfinished.get(peer);
     if (oldestMs !== undefined || this.#port.ageMs(nowMs) < ESTABLISHED_MS)
       this.#unfinished.set(peer, Math.min(oldestMs ?? timeMs, timeMs));
   }
 
-  /** An exchange is complete, whoever has opened it. Returns true when it has brought records older than our copy. */
+  /**
+   * Notes that an exchange is complete, whichever side opened it. Returns true when it has brought records older than
+   * our copy.
+   */
   noteFinished(nowMs: number, peer: string): boolean {
     const isOlder = this.#isBefore(nowMs, this.#unfinished.get(peer));
     this.#unfinished.delete(peer);
@@ -72,8 +80,8 @@ export class InitialSync {
   }
 
   /**
-   * The members that we are asking although they have not announced the map. Where few have it, one that opened it a
-   * moment ago matters, and its announcement may still be on its way.
+   * The members that we are asking although they have not announced the map. When few members have the map, even one
+   * that opened it a moment ago matters, and its announcement may still be on its way.
    */
   unheard(nowMs: number): string[] {
     if (this.#waiting.length === 0 || this.#peers.nearest.length >= MEMBERS) return [];
@@ -120,7 +128,7 @@ export class InitialSync {
     return undefined;
   }
 
-  /** True for a time before our replica, and every replica that it was compared with, existed. */
+  /** True when `timeMs` is earlier than the creation of our replica and of every replica that it was compared with. */
   #isBefore(nowMs: number, timeMs: number | undefined): boolean {
     return timeMs !== undefined && timeMs < this.#port.wallMs() - this.#port.ageMs(nowMs);
   }

@@ -32,8 +32,8 @@ export class LargeRecords {
   }
 
   /**
-   * The requested records, of about `bytesMax` at most. The member finds the rest in an exchange. Returns undefined
-   * when the request cannot be read.
+   * Returns the requested records, up to about `bytesMax` bytes. The requester gets the rest through an exchange.
+   * Returns undefined when the request cannot be read.
    */
   answer(request: Uint8Array, bytesMax: number): StateEntry[] | undefined {
     const input = new MessageReader(request);

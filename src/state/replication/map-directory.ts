@@ -35,7 +35,7 @@ export class MapDirectory {
     this.#store = store;
   }
 
-  /** We have opened this map, or closed it. */
+  /** Announces that we have opened or closed this map. */
   announce(id: number, isOpen: boolean): void {
     if (isOpen) this.#own.set(id, this.#store.wallMs);
     else this.#own.delete(id);

@@ -5,12 +5,15 @@ import type { Peer } from './peers.ts';
 
 /** The records of an expired owner are refused for this long, ms, in case a member that was away brings them. */
 const REFUSED_MS = 3_600_000;
-/** Most owners in one message. The others follow after the next exchange. */
+/** The maximum number of owners in one message. The others follow after the next exchange. */
 const NAMES_MAX = 1024;
 
 interface Absence {
   sinceMs: number;
-  /** We saw the owner end, or a member that did has told us when. Otherwise `sinceMs` is when we noticed. */
+  /**
+   * True when `sinceMs` is the real time of the owner's end: we saw it end, or a member that saw it has told us.
+   * Otherwise `sinceMs` is when we noticed its absence.
+   */
   isExact: boolean;
   isExpired: boolean;
 }
@@ -43,13 +46,13 @@ export class OwnerExpiry {
     this.#port = port;
   }
 
-  /** A peer has changed. `wasLive`: we knew it as live until now. */
+  /** Notes a change of a peer. `wasLive` is true when we knew it as live until now. */
   notePeer(nowMs: number, name: string, wasLive: boolean): void {
     if (this.#absent.has(name) || (!this.#port.hasMap(name) && this.#store.isOwner(name)))
       this.review(nowMs, name, wasLive);
   }
 
-  /** Begins or ends the absence of an owner. `isExact`: if it is absent, it has ended just now. */
+  /** Begins or ends the absence of an owner. `isExact` means that an absent owner has ended just now. */
   review(nowMs: number, owner: string, isExact = false): void {
     const absence = this.#absent.get(owner);
     if (this.#isLiving(owner, absence)) {
@@ -89,7 +92,7 @@ export class OwnerExpiry {
     return out.toBytes();
   }
 
-  /** undefined when the request cannot be read. */
+  /** Returns the answer to a member's request; undefined when the request cannot be read. */
   answer(nowMs: number, request: Uint8Array): Uint8Array | undefined {
     const names = readList(request, readName);
     if (!names) return undefined;
@@ -120,14 +123,15 @@ export class OwnerExpiry {
   }
 
   /**
-   * A live member that has the map maintains its namespace itself. A member that has closed the map keeps its records,
-   * but not those of an earlier process under its name.
+   * True when an owner's records should be kept. A live member that has the map maintains its namespace itself. A
+   * member that has closed the map keeps its records, but not those of an earlier process under its name.
    */
   #isLiving(owner: string, absence: Absence | undefined): boolean {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
     const peer = this.#port.peers.get(owner);
     if (!peer?.isLive) return false;
-    // Once the records have expired, a member that still has them shows whose they are.
+    // Once the records have expired here, they count as the live process's only if another member brings records with
+    // that process's generation.
     return absence?.isExpired === true || this.#store.generationOfOwner(owner) >= (peer.startedMs ?? 0);
   }
 

@@ -1,9 +1,9 @@
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { MESSAGE_BYTES_MAX } from '../reconcile/codec.ts';
 
-/** First byte of a packed message. It is no id of a strategy (STRATEGY_ID). */
+/** First byte of a packed message. It differs from every strategy id (STRATEGY_ID). */
 const PACKED = 0;
-/** A shorter message is not worth the 50 us. */
+/** Only messages of at least this size are compressed. A shorter one is not worth the 50 us that compression takes. */
 const PACKED_FROM_BYTES = 512;
 /** Brotli's parameter ids. Reading them from node:zlib would load that module in programs without maps. */
 const BROTLI_PARAM_QUALITY = 1;

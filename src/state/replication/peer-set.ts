@@ -4,10 +4,10 @@ import type { Prng } from '../../util/prng.ts';
 export class PeerSet {
   readonly #names: string[] = [];
   readonly #places = new Map<string, number>();
-  /** The names before this place have had their turn in the present round of draw(). */
+  /** The names before this index have already been drawn in the current round of draw(). */
   #drawn = 0;
 
-  /** In no special order. The array changes with the set. */
+  /** The names, in no special order. The array changes with the set. */
   get names(): readonly string[] {
     return this.#names;
   }
@@ -20,7 +20,7 @@ export class PeerSet {
     return this.#places.has(name);
   }
 
-  /** The name must be new. */
+  /** Adds a name, which must not be in the set yet. */
   add(name: string): void {
     this.#places.set(name, this.#names.push(name) - 1);
   }
@@ -35,8 +35,8 @@ export class PeerSet {
   }
 
   /**
-   * The next few names in a random order. Each has one turn per round, as with SWIM's probes, so that nobody
-   * is left out by chance. A new name takes part in the running round.
+   * Returns the next few names in a random order. Each name is drawn once per round, as with SWIM's probes, so that
+   * nobody is left out by chance. A new name takes part in the running round.
    */
   draw(prng: Prng, count: number): string[] {
     const names = this.#names;
@@ -49,7 +49,7 @@ export class PeerSet {
     return chosen;
   }
 
-  /** Returns `to`. */
+  /** Swaps two names, and returns `to`. */
   #swap(from: number, to: number): number {
     const names = this.#names;
     const [moved, other] = [names[from] as string, names[to] as string];

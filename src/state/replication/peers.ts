@@ -6,15 +6,20 @@ export interface Peer {
   readonly name: string;
   readonly isLive: boolean;
   readonly hasLeft?: boolean;
-  /** The member no longer matters to maps: it was removed from the member list, or it is alive and has no map. */
+  /**
+   * True when the member no longer matters to maps: it was removed from the member list, or it is alive and has no map.
+   */
   readonly isAbsent?: boolean;
   /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
   readonly goneSinceMs: number;
-  /** It reads packed messages. */
+  /** True when the member can read packed (compressed) messages. */
   readonly unpacks?: boolean;
-  /** The member and we are on the same ring, which repairs missed records, so each record is sent only once. */
+  /**
+   * True when the member is on the same ring as this node. The ring repairs missed records, so each record is sent only
+   * once.
+   */
   readonly isRepaired?: boolean;
-  /** It announces which maps it has, and tells when owners have ended. */
+  /** True when the member announces which maps it has, and can tell us when owners have ended. */
   readonly announces?: boolean;
   /** The start of its process by its own clock, ms since 1970; 0 when it is unknown. */
   readonly startedMs?: number;
@@ -48,15 +53,17 @@ export class PeerTracker {
   readonly #known: ReadonlyMap<string, Peer>;
   /** Peers that are not live, the one that was checked longest ago first. */
   readonly #gone = new Set<string>();
-  /** Members that have written a record before their announcement of maps came, with their start. */
+  /** Members that have written a record before their announcement of maps came, each with its start time. */
   readonly #writers = new Map<string, number>();
-  /** undefined: the member has to be read from the table. */
+  /**
+   * The members that have changed, by name. A value of undefined means that the member has to be read from the table.
+   */
   #changed = new Map<string, MemberLike | undefined>();
   #isAllChanged = false;
   #ownZone: string | undefined;
   #isRepaired = false;
 
-  /** `known` are the peers with all changes that take() has returned. */
+  /** `known` holds the current peers, updated with all changes that take() has returned. */
   constructor(source: MemberSource, known: ReadonlyMap<string, Peer>) {
     this.#source = source;
     this.#known = known;
@@ -76,8 +83,9 @@ export class PeerTracker {
   }
 
   /**
-   * A map that this member opened at `openedMs` has written a record. When a thousand members open their maps
-   * at once, gossip announces only about 200 per second, and meanwhile rumors would miss some of them.
+   * Notes that this member has written a record to a map that it opened at `openedMs`, so that it counts as a peer at
+   * once. When a thousand members open their maps at once, gossip announces only about 200 per second, and meanwhile
+   * rumors would miss some of them.
    */
   noteWriter(name: string, openedMs: number): void {
     const member = this.#source.member(name);
@@ -106,8 +114,8 @@ export class PeerTracker {
       this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
-    // No event reports that a member was removed from the table, so some gone peers are rechecked here. Checking one
-    // more than this call may add keeps their number bounded.
+    // No event reports that a member was removed from the table, so some gone peers are rechecked here. Their number
+    // stays bounded, because each call checks one more peer than it can add.
     let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;

@@ -3,15 +3,18 @@ import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
-/** A member that cannot announce its maps is presumed to have a map again this long after it has refused it, ms. */
+/**
+ * How long a refusal ("I do not have this map") counts for a member that cannot announce its maps, ms. Afterwards the
+ * member is again presumed to have the map.
+ */
 const REFUSAL_MS = 60_000;
 
 /** When a member opened the map. Infinity: it does not have the map. undefined: it has not announced its maps. */
 export type Announced = (peer: Peer) => number | undefined;
 
 /**
- * The live members that share one map with this node, by zone. Their announcements say who does (MapDirectory), and a
- * message about the map may be faster than its sender's announcement.
+ * The live members that share one map with this node, by zone. They are known from their announcements (MapDirectory),
+ * or from a message about the map, which may arrive before its sender's announcement.
  *
  * Releases up to 0.3.0 announce only that they have some map. Such a member is presumed to have this one, unless it
  * refuses a message about it. The same holds for a new member until its first announcement arrives.
@@ -45,7 +48,7 @@ export class ReplicaPeers {
     return size;
   }
 
-  /** The same array until something changes. */
+  /** The names of all these peers. The same array is returned until something changes. */
   get names(): readonly string[] {
     this.#names ??= [this.near, ...this.remoteZones.values()].flatMap(({ names }) => names);
     return this.#names;
@@ -132,7 +135,9 @@ export class ReplicaPeers {
     return did;
   }
 
-  /** A member has sent a message about the map. Returns true when it did not count as a replica peer. */
+  /**
+   * Notes that a member has sent a message about the map. Returns true when it did not count as a replica peer before.
+   */
   noteMessage(name: string): boolean {
     if (this.has(name) || !this.mayShare(name)) return false;
     if (!this.#refusedUntil.delete(name)) this.#shown.add(name);
@@ -141,8 +146,9 @@ export class ReplicaPeers {
   }
 
   /**
-   * A member has said that it does not have the map. This refusal may be older than its announcement, and never
-   * overrides it. Returns true when it no longer counts as a replica peer.
+   * Notes that a member has said that it does not have the map. This refusal may be older than the member's
+   * announcement, so it never overrides an announcement. Returns true when the member no longer counts as a replica
+   * peer.
    */
   noteRefusal(nowMs: number, name: string): boolean {
     const peer = this.#peers.get(name);
@@ -193,7 +199,7 @@ export class ReplicaPeers {
   }
 }
 
-/** Elects one member for a job without a message: the first by name. */
+/** True when `name` sorts before all others. This elects one member for a job without any message. */
 export function isFirst(name: string, others: readonly string[]): boolean {
   return others.every((other) => other > name);
 }

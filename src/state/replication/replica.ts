@@ -21,9 +21,9 @@ import { readRumors, writeEntries } from './rumors.ts';
 import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
-/** Approximate bytes that are sent on request in one tick. */
+/** The approximate limit on the bytes that are sent on request in one tick. */
 const GIVEN_BYTES_MAX = 8 << 20;
-/** After an exchange that found differences, the next one follows soon, because there may be more, ms. */
+/** The delay until the next exchange after one that found differences, ms. It is short, because there may be more. */
 const SOON_MS = 1000;
 /** Maximum number of messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
@@ -37,7 +37,7 @@ export interface ReplicaOptions extends SpreaderOptions {
   readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
   /** Only the members of one zone share the map. */
   readonly isLocal: boolean;
-  /** No routine exchanges inside a zone while heartbeats compare the map. */
+  /** True to skip routine exchanges inside a zone while the ring's heartbeats compare the map's checksum. */
   readonly reliesOnRing?: boolean;
   /** Distance of members, to prefer near ones for exchanges. */
   readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
@@ -51,10 +51,10 @@ export interface ReplicaNode {
   readonly announced: Announced;
 }
 
-/** A peer that has changed, and what it was. */
+/** A peer that has changed, and its previous state. */
 export type PeerChange = readonly [peer: Peer, before: Peer | undefined];
 
-/** Sends a copy of a message. `kind` is of BODY. With `ticket` ≠ 0, sent() must be called afterwards. */
+/** Sends a copy of a message. `kind` is a value of BODY. With `ticket` ≠ 0, sent() must be called afterwards. */
 export type Send = (
   to: readonly string[],
   kind: number,
@@ -88,7 +88,10 @@ export class Replica {
   #handover: Handover | undefined;
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
-  /** The number of replica peers when it last doubled, or the lowest since. */
+  /**
+   * The baseline for detecting that the number of replica peers has doubled: their number at the last doubling, or the
+   * lowest number since.
+   */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
   /** When tick() last ran, and when it last renewed the budget for requests. */
@@ -103,9 +106,9 @@ export class Replica {
   #wantsExchange = false;
   #wantsFull = false;
   #writtenBefore = 0;
-  /** Records that exchanges have sent. */
+  /** The number of records that exchanges have sent. */
   #sent = 0;
-  /** From a restore until the next complete exchange: the records that other members lacked. */
+  /** The records that other members lacked. They are collected from a restore until the next complete exchange. */
   #lacked: Set<number> | undefined;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
@@ -182,13 +185,16 @@ export class Replica {
     return this.#replicaPeers.mayShare(member);
   }
 
-  /** Equal at members whose copies are equal. u32. */
+  /** A u32 checksum of the map, equal at members whose copies are equal. */
   get checksum(): number {
     this.store.index.sum(0, 0, sum);
     return sum.low;
   }
 
-  /** This member has another checksum. '': ours has changed, and our ring neighbour does not have the map. */
+  /**
+   * Repairs a difference after `peer` has shown another checksum. `peer` is '' when our checksum has changed and our
+   * ring neighbour does not have the map.
+   */
   repair(nowMs: number, peer: string): void {
     this.#noteMessage(nowMs, peer);
     if (!this.spreader.isRepaired || this.#holds > 0) return;
@@ -196,7 +202,7 @@ export class Replica {
     if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
   }
 
-  /** Peers of the node have changed. A peer of which only the announcement has changed is given as its own `before`. */
+  /** Notes changes of the node's peers. When only a peer's announcement has changed, `before` is the peer itself. */
   notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
     const replicaPeers = this.#replicaPeers;
     const hadNobody = replicaPeers.size === 0;
@@ -215,13 +221,14 @@ export class Replica {
       this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
       for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
     }
-    // Rumors of the last moments went only to the few members that were known to have the map.
+    // If the number of peers has doubled, our latest rumors went only to the few members that were known to have the
+    // map.
     const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
     if (hasDoubled) this.#exchangeSoon();
     if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
   }
 
-  /** The store has accepted a record of another member, or of a snapshot. */
+  /** Call this when the store has accepted a record from another member, or from a snapshot. */
   noteRecord(nowMs: number, { writer, timeMs }: StateEntry): void {
     const { arrival } = this.spreader;
     if (writer.endsWith('!')) this.#owners.review(nowMs, nodeOf(writer));
@@ -229,8 +236,8 @@ export class Replica {
   }
 
   /**
-   * A snapshot was restored. Its records are not sent at once, because most members have them, and others may have been
-   * deleted since. The next exchange shows which ones are new.
+   * Call this after a snapshot was restored. Its records are not sent at once, because most members have them, and
+   * others may have been deleted since. The next exchange shows which ones are new.
    */
   noteRestored(nowMs: number, latestMs: number): void {
     if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
@@ -239,7 +246,7 @@ export class Replica {
     this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
   }
 
-  /** A message about this map from another member. */
+  /** Handles a message about this map from another member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#holds === 0) this.#handle(nowMs, from, message);
     else if (this.#held.push([from, message]) > HELD_MAX) this.#handleHeld(nowMs);
@@ -264,7 +271,7 @@ export class Replica {
   #handle(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#replicaPeers.isUnknown(from)) return;
     const body = message.subarray(1);
-    // A slice leader need not have the map.
+    // These records come through a slice leader, which need not have the map itself.
     if (message[0] === RECORDS) {
       this.#hear({ nowMs, peer: from, by: 'slices' }, body);
       return;
@@ -313,7 +320,7 @@ export class Replica {
     this.#owners.notePeer(nowMs, from, false);
   }
 
-  /** A stream was written, or writing failed. */
+  /** Call this when a stream has been written, or writing has failed. */
   sent(nowMs: number, ticket: number, isWritten: boolean): void {
     this.#exchanges.sent(nowMs, ticket, isWritten);
   }
@@ -366,8 +373,8 @@ export class Replica {
   }
 
   /**
-   * Calls `done` when this copy was compared with three members since it was opened, or with all when there
-   * are fewer. Its argument is their number.
+   * Calls `done` when this copy was compared with three members since it was opened, or with all when there are fewer.
+   * The argument of `done` is the number of those members.
    */
   synced(done: Synced): void {
     this.#initialSync.wait(done);
@@ -398,7 +405,7 @@ export class Replica {
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
   }
 
-  /** Our time has jumped, so we may have refused or expired records wrongly. */
+  /** Call this when our time has jumped, because we may have wrongly refused or expired records. */
   timeStepped(nowMs: number): void {
     this.#initialSync.reset();
     this.#collector.timeStepped(nowMs);
@@ -457,7 +464,7 @@ export class Replica {
     this.#exchangeSoon();
   }
 
-  /** We have all that this member had, and it has all that we had. */
+  /** Called after a complete comparison: we now have all that this member had, and it has all that we had. */
   #compared(nowMs: number, { peer, isOpener }: ExchangeReport): void {
     const isOlder = this.#initialSync.noteFinished(nowMs, peer);
     if (isOpener || isOlder) this.#history.noteCompared(nowMs, peer, isOlder);
@@ -509,7 +516,9 @@ export class Replica {
     else this.stats.messagesRefused++;
   }
 
-  /** One member folds for all, and only when all members understand a fold. */
+  /**
+   * Compacts (folds) old parts of counters. One member does this for all, and only when all members understand folds.
+   */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;
     // After a short uptime, or with an old snapshot, we may lack parts that other members have.

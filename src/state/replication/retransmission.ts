@@ -2,7 +2,7 @@ import { bytesEqual } from '../../util/bytes.ts';
 
 /** The first timeout for the answer to a message of an exchange, ms. It doubles with each retransmission. */
 const FIRST_TIMEOUT_MS = 200;
-/** Packets are numbered 1 to this, over and over. The number has three bits. */
+/** Packets are numbered cyclically from 1 to this value. The number has three bits. */
 const NUMBERS = 7;
 
 /**
@@ -15,12 +15,12 @@ const NUMBERS = 7;
  * packet, and an unknown one with `busy`.
  */
 export class Retransmission {
-  /** When poll() has something. */
+  /** The time at which poll() next has a packet to resend. */
   dueMs = Number.POSITIVE_INFINITY;
   #number = 0;
   #last: Uint8Array | undefined;
   #timeoutMs = FIRST_TIMEOUT_MS;
-  /** Our turn goes over streams, and no answer has come. */
+  /** True while our turn goes over streams, and no answer has come. */
   #isStreaming = false;
   /** The number of the other side's last packet, 0 = none; undefined before its first message. */
   #heard: number | undefined;
@@ -32,7 +32,7 @@ export class Retransmission {
     return this.#number;
   }
 
-  /** We have sent this packet, and wait for the answer. */
+  /** Notes that we have sent this packet, and wait for the answer. */
   sentPacket(nowMs: number, packet: Uint8Array): void {
     this.#isStreaming = false;
     this.#last = packet;
@@ -44,7 +44,10 @@ export class Retransmission {
     this.#isStreaming = true;
   }
 
-  /** Our streams have arrived. The answer may still be a packet that is lost, so `reminder` asks for it. */
+  /**
+   * Notes that our streams have been delivered. The answer may come as a packet and get lost, so `reminder` is the
+   * packet that asks for it again.
+   */
   sentStreams(nowMs: number, reminder: Uint8Array): void {
     if (this.#isStreaming) this.sentPacket(nowMs, reminder);
   }

@@ -17,7 +17,7 @@ const NAMES_MAX = 1024;
 interface Hot {
   readonly slot: number;
   readonly sequence: number;
-  /** The remaining transmissions, and how many of them are dropped in a burst. */
+  /** The number of remaining transmissions, and how many of them are spare, so that a burst may drop them. */
   left: number;
   spare: number;
 }
@@ -37,7 +37,7 @@ export class RecordRumors {
   readonly #store: MapStore;
   /** By slot, so that a newer update replaces an older one. */
   readonly #hot = new Map<number, Hot>();
-  /** Records that were left out because too many were waiting. */
+  /** The number of records that were left out because too many were waiting. */
   dropped = 0;
 
   constructor(store: MapStore) {
@@ -82,7 +82,8 @@ export class RecordRumors {
 
   /**
    * Makes up to `most` packets for each of these members, beginning with the records that have the most transmissions
-   * left. A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
+   * left. Each packet is built once, and goes to as many of these members as its first record has transmissions left.
+   * `send` must copy the packet.
    */
   pack(
     capacity: number,
@@ -131,7 +132,7 @@ class Draft {
   readonly #writer = new EntryWriter(draftBody);
   readonly #names: RecordName[] = [];
   #entries = 0;
-  /** Bytes beside the entries: the counts and the names. */
+  /** The bytes in the packet besides the entries: the counts and the names. */
   #otherBytes = 8;
 
   constructor(capacity: number) {

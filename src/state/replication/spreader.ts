@@ -16,19 +16,19 @@ const DIRECT_MAX = 32;
 /** A pseudo receiver: our own engine, which sends to the slice leaders. */
 const SLICES = [''];
 /**
- * How often a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
+ * How many times a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
  * everybody, up to this number of members.
  */
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
  * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. That
- * misses about e^-3, or 5 %, of the members. For so many records, an exchange is cheaper than further copies. The
+ * misses about e^-3, or 5 %, of the members. For that many records, an exchange is cheaper than further copies. The
  * repair takes up to 1.5 s.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
-/** How often a new record is sent to each other zone, to another member each time. */
+/** How many times a new record is sent to each other zone, to a different member each time. */
 const REMOTE_COPIES = 2;
 /** The time that these copies need to spread, ms. */
 const REMOTE_MS = 600;
@@ -52,7 +52,7 @@ export interface Arrival {
 interface SpreaderPort {
   /** `kind` is BODY.rumors, BODY.relayed or RECORDS. Must copy the packet. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
-  /** Records were left to anti-entropy. */
+  /** Called when too many records were waiting, so that some were left to anti-entropy. */
   overflowed(): void;
   /** Begins an exchange. */
   compare(nowMs: number, peer: string): void;
@@ -63,7 +63,7 @@ interface SpreaderPort {
  * member once (protocol §25). Otherwise every member gossips it. A packet is encoded once for all its receivers.
  */
 export class Spreader {
-  /** Set it while the store applies the records of a message. */
+  /** The message whose records the store is applying. The caller sets it for that time. */
   arrival: Arrival | undefined;
   readonly #store: MapStore;
   readonly #peers: ReplicaPeers;
@@ -77,7 +77,7 @@ export class Spreader {
   /** Nothing is sent before these times. */
   #onceMs: number;
   #gossipMs: number;
-  /** When we compare the map with the other zones. undefined: at the next tick it has to be planned. */
+  /** When we compare the map with the other zones. undefined means that the next tick has to plan the comparison. */
   #compareMs: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -116,7 +116,8 @@ export class Spreader {
   }
 
   /**
-   * The store has accepted a record. `isOrigin`: no other member has it, because this node has written or restored it.
+   * Queues a record that the store has accepted. `isOrigin` is true when no other member has it, because this node has
+   * written or restored it.
    */
   add(slot: number, isOrigin: boolean): void {
     const { arrival } = this;
@@ -131,18 +132,20 @@ export class Spreader {
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // Nobody else in our zone has the record. If it is large, its origin could not serve the requests of all members.
+      // Nobody else in our zone has the record. Gossip it if it is large, because its origin alone could not serve the
+      // requests of all members.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
-      // Its writer may have reached nobody. But first wait for the copy that it may be about to send.
+      // The record's writer may have reached nobody, so gossip it. But wait first for the copy that the writer may be
+      // about to send.
       if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
       this.#addGossip(slot, false);
     }
   }
 
-  /** The record in this slot has come on the slices, so all members have it. */
+  /** Notes that the record in this slot has arrived through the slice leaders, so all members have it. */
   noteSent(slot: number): void {
     if (!this.isRepaired) return;
     this.#gossip.delete(slot);

@@ -11,8 +11,8 @@ const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm a tombstone, in intervals. */
 const GRACE_INTERVALS = 40;
 /**
- * A failed member is awaited only while the tombstones are at most this share of `records`. Releases up to 0.3.0 count
- * them against that limit, and collect none without our sum.
+ * Collection waits for a failed member only while the tombstones are at most this share of the limit `records`.
+ * Releases up to 0.3.0 count tombstones against that limit, and collect none without our sum.
  */
 const AWAITED_SHARE = 0.1;
 /** How long the dormant tombstone of an expired value is kept, in intervals, unless `retentionMs` is less. */
@@ -23,11 +23,11 @@ export interface CertificateOptions {
    * How often nodes compare, ms. Use the same value on all nodes; different values cause additional rounds.
    */
   readonly intervalMs: number;
-  /** Younger tombstones are ignored, because they are still being sent, ms. */
+  /** Tombstones younger than this many ms are ignored, because they are still being spread. */
   readonly settleMs: number;
   /** Number of nodes that keep a collected tombstone. */
   readonly sites: number;
-  /** How long they keep it, ms. */
+  /** How long those nodes keep a collected tombstone, ms. */
   readonly retentionMs: number;
 }
 
@@ -77,13 +77,13 @@ export class TombstoneCollector {
     store.tombstones.isKeptHere = (key) => this.#isKeptHere(key);
   }
 
-  /** A peer has changed. `hadMap`: it shared the map before. */
+  /** Notes a change of a peer. `hadMap` is true when it shared the map before. */
   notePeer(nowMs: number, { name, isLive, hasLeft }: Peer, hadMap: boolean): void {
     if (isLive || hasLeft) this.#failedMs.delete(name);
     else if (hadMap) this.#failedMs.set(name, nowMs);
   }
 
-  /** Our time has jumped, so a young tombstone may look old. */
+  /** Call this when our time has jumped, because a young tombstone may then look old. */
   timeStepped(nowMs: number): void {
     this.#steppedMs = nowMs;
   }
@@ -107,7 +107,8 @@ export class TombstoneCollector {
     this.#publish({ untilMs, sum });
     if (sum.count === 0) return;
     const missing: string[] = [];
-    // Calculate our sum for their time, because clocks may disagree about the present interval.
+    // Calculate our sum for the time that each member has published, because clocks may disagree about the present
+    // interval.
     const sums = new Map([[untilMs, sum]]);
     let commonMs = untilMs;
     for (const name of live) {
@@ -143,7 +144,7 @@ export class TombstoneCollector {
     if (known?.untilMs === horizon.untilMs && isSame(known.sum, horizon.sum)) return;
     this.#published = horizon;
     const { intervalMs } = this.#options;
-    // It expires by itself when nobody needs it any more.
+    // The published sum has a TTL, so it expires by itself when nobody needs it any more.
     this.#store.overwrite(keyOf(this.#store.node), encode(horizon), this.#store.wallMs + 4 * intervalMs);
   }
 
@@ -153,8 +154,8 @@ export class TombstoneCollector {
   }
 
   /**
-   * Rendezvous hashing (Thaler, Ravishankar 1998). Members that agree on who is alive also agree on who keeps
-   * a key.
+   * True when this node keeps the key's dormant tombstone, by rendezvous hashing (Thaler, Ravishankar 1998). Members
+   * that agree on who is alive also agree on who keeps a key.
    */
   #isKeptHere(key: Uint8Array): boolean {
     const { hash } = this.#store.table;

@@ -1,11 +1,11 @@
-/** Pages double from the first size to the second, because most stores are small. */
+/** Page sizes double from FIRST_PAGE_BYTES up to PAGE_BYTES. They start small, because most stores are small. */
 const FIRST_PAGE_BYTES = 1 << 16;
 const PAGE_BYTES = 1 << 20;
 /** Block sizes are multiples of this. */
 const STEP = 16;
 /** Up to this size there is one class per step; above, there are four classes between two powers of two. */
 const FINE_BYTES = 256;
-/** A larger string gets its own page. */
+/** A string that is larger than this gets its own page. */
 const SHARED_MAX = 1 << 16;
 
 /**

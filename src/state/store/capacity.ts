@@ -20,14 +20,14 @@ const HORIZONS_MAX = 65_536;
 /** Counts a map's records against its limits. Only values count, so bookkeeping records never displace them. */
 export class Capacity {
   readonly #limits: MapLimits;
-  /** Values by the id of their owner's group. */
+  /** The number of values of each owner, by the id of its group. */
   readonly #owned = new Map<string, number>();
   #values = 0;
   #valueBytes = 0;
   #tombstones = 0;
   #tombstoneBytes = 0;
   #horizons = 0;
-  /** Records that outlive their writers, and the values among them. */
+  /** The number of records that outlive their writers, and the number of values among them. */
   sharedRecords = 0;
   sharedValues = 0;
 
@@ -56,7 +56,7 @@ export class Capacity {
     return this.#tombstones > Math.max(TOMBSTONES_MIN, records) || this.#tombstoneBytes > bytesMax;
   }
 
-  /** A record was added (1) or removed (-1). `hasEnded`: it is a tombstone, or has expired. */
+  /** Counts a record that was added (1) or removed (-1). `hasEnded`: it is a tombstone, or has expired. */
   count(by: 1 | -1, key: RecordKey, bytes: number, hasEnded: boolean): void {
     const isShared = key.space !== SPACE.own && key.space !== SPACE.horizon;
     if (isShared) this.sharedRecords += by;

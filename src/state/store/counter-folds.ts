@@ -5,7 +5,7 @@ import type { OwnRecords } from './own-records.ts';
 import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 
-/** A counter with fewer retired parts than this keeps them all, and is exact whatever happens. */
+/** A counter with fewer retired parts than this is not folded, so it is exact whatever happens. */
 export const FOLDED_MIN = 32;
 /** The shortest time for which parts are kept, ms, even when `retentionMs` is less. */
 const KEPT_MS_MIN = 3_600_000;
@@ -20,22 +20,23 @@ export interface Sums {
 /** The sums of all parts of a counter that were last written up to `untilMs`. */
 interface Fold extends Sums {
   readonly untilMs: number;
-  /** How often `untilMs` had to go back because the clocks did. */
+  /** How many times `untilMs` had to be moved back because the clocks went back. */
   readonly resets: number;
   /** The key of its record, as latin1. */
   readonly key: string;
 }
 
 /**
- * Bounds the records of counters. Each process writes a part of its own, so parts that nobody has written for
- * the retention time are replaced by their sum. A fold covers everything up to a time. So any member may make
- * one, in a partition too: the later fold contains the earlier one, and each member drops the same parts.
+ * Bounds the number of records of counters. Each process writes a part of its own, so parts that nobody has written for
+ * the retention time are replaced by their sum, which is called a fold. A fold covers everything up to a time. So any
+ * member may make one, in a partition too: the later fold contains the earlier one, and each member drops the same
+ * parts.
  */
 export class CounterFolds {
   readonly #store: OwnRecords;
   /** How long the parts of a counter are kept before they may be folded, ms. */
   readonly keptMs: number;
-  /** The fold that counts, by the counter's name as latin1. */
+  /** The fold that is in effect for each counter, by the counter's name as latin1. */
   readonly #folds = new Map<string, Fold>();
   /** The key of the part that we add to, also by the counter's name. */
   readonly #ownKeys = new Map<string, Uint8Array>();
@@ -66,7 +67,7 @@ export class CounterFolds {
     return entry.timeMs <= fold.untilMs && this.#isPlausible(fold);
   }
 
-  /** A record of a counter was stored. Returns the slots of the records that it replaces. */
+  /** Notes that a record of a counter was stored. Returns the slots of the records that it replaces. */
   note(entry: StateEntry, { group, rest }: RecordKey): number[] {
     const fold = foldOf(entry, rest);
     if (fold === undefined) return [];
@@ -78,8 +79,8 @@ export class CounterFolds {
   }
 
   /**
-   * Folds the counters that have enough retired parts. We know all that was written up to `knownMs`.
-   * `mayFold` is asked only when there is something to fold.
+   * Folds the counters that have enough retired parts. `knownMs` is the time up to which we have all writes. `mayFold`
+   * is called only when there is something to fold.
    */
   fold(knownMs: number, mayFold: () => boolean): void {
     const store = this.#store;
@@ -122,7 +123,7 @@ export function writeSums({ up, down }: Sums, ...more: readonly number[]): Uint8
   return out.toBytes();
 }
 
-/** Zeros when the payload is invalid. */
+/** Decodes the sums of a part. They are zero when the payload is invalid. */
 export function readSums(payload: Uint8Array): Sums {
   const input = new MessageReader(payload);
   const sums = { up: input.varint(), down: input.varint() };

@@ -9,7 +9,7 @@ import type { Dormant } from './store-types.ts';
  * dormant death certificates).
  */
 export class DormantTombstones {
-  /** By key as latin1, oldest first. */
+  /** The tombstones of deletions, by key as latin1, oldest first. */
   readonly deleted: BoundedMap<string, Dormant>;
   /**
    * The tombstones of expired values. They are kept briefly and separately, so that they cannot evict those of
@@ -31,7 +31,7 @@ export class DormantTombstones {
     (hasExpired ? this.expired : this.deleted).set(key, dormant);
   }
 
-  /** Deletes those that were added before these times. */
+  /** Deletes the tombstones that were added before these times. */
   forget(deletedMs: number, expiredMs: number): void {
     forgetBefore(this.deleted, deletedMs);
     forgetBefore(this.expired, expiredMs);

@@ -4,7 +4,7 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
 import { VALUE_HEAD_BYTES } from './record.ts';
 
 /**
- * Limits of a map. They count values: tombstones have room of their own. A replica accepts twice as much from other
+ * Limits of a map. They count values: tombstones have a separate budget. A replica accepts twice as much from other
  * members, because their concurrent writes add up. Use the same limits on all nodes.
  */
 export interface MapLimits {
@@ -41,7 +41,7 @@ const LIMITS_MAX: MapLimits = {
 
 const FORMS = Object.fromEntries(Object.keys(MAP_LIMITS).map((name) => [name, NUMBER]));
 
-/** Throws ERR_ARGUMENT_INVALID. */
+/** Validates the limits. Throws ERR_ARGUMENT_INVALID. */
 export function checkLimits(limits: Overrides<MapLimits> = {}): MapLimits {
   const checked = { ...MAP_LIMITS, ...defined(converted(limits, FORMS)) };
   for (const [name, value] of Object.entries(checked)) {
@@ -62,7 +62,7 @@ export function checkLimits(limits: Overrides<MapLimits> = {}): MapLimits {
   return checked;
 }
 
-/** Throws ERR_MAP_LIMIT. */
+/** Throws ERR_MAP_LIMIT when `length` exceeds `max`. */
 export function checkLength(what: string, length: number, max: number): void {
   if (length >= 1 && length <= max) return;
   throw new HearsayError(
@@ -74,7 +74,7 @@ export function checkLength(what: string, length: number, max: number): void {
 /** Maximum size in bytes of a record's key: two parts and a tag. */
 export const RECORD_KEY_BYTES_MAX = Math.min(KEY_BYTES_MAX, 3 * 1024);
 
-/** Throws ERR_MAP_LIMIT. */
+/** Throws ERR_MAP_LIMIT when a value of this length is too long. */
 export function checkValue({ valueBytes }: MapLimits, length: number): void {
   if (length > valueBytes)
     throw new HearsayError('ERR_MAP_LIMIT', `value: expected at most ${valueBytes} bytes, got ${length}`);
@@ -82,7 +82,7 @@ export function checkValue({ valueBytes }: MapLimits, length: number): void {
 
 export type MapSize = Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>;
 
-/** The first limit that this size exceeds, when those that several writers share are multiplied by `share`. */
+/** The first limit that this size exceeds. The limits that several writers share are first multiplied by `share`. */
 export function exceededLimit(limits: MapLimits, size: MapSize, share = 1): keyof MapSize | undefined {
   if (size.ownRecords > limits.ownRecords) return 'ownRecords';
   if (size.records > share * limits.records) return 'records';

@@ -47,8 +47,8 @@ const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD 
 const BOOKKEEPING_BYTES = 64;
 
 /**
- * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the
- * cluster's time, `wallMs`. `nowMs` is a clock that never jumps, for pauses.
+ * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the cluster's
+ * time, `wallMs`. `nowMs` is a clock that never jumps, for timeouts and intervals.
  *
  * - The last writer wins: the later stamp of the hybrid logical clock, then the writer's name.
  * - A deleted record is a tombstone until every live member has seen it (TombstoneCollector decides). Then some
@@ -115,7 +115,7 @@ export class MapStore implements ReconcileStore {
     return this.#options.wallMs();
   }
 
-  /** A later stamp comes from a clock that is too far ahead. */
+  /** The latest acceptable timestamp. A later one comes from a clock that is too far ahead. */
   get limitMs(): number {
     return this.#limitMs(this.wallMs);
   }
@@ -149,7 +149,7 @@ export class MapStore implements ReconcileStore {
     this.remove(replaced);
   }
 
-  /** Writes a tombstone for each key, also where there is no value: an earlier one may be on its way. */
+  /** Writes a tombstone for each key, even one without a value, because an earlier write may still be on its way. */
   remove(keys: readonly Uint8Array[]): void {
     for (const key of keys) this.#write(key, this.table.find(key), KIND.tombstone, NO_PAYLOAD, 0);
     this.tombstones.bound();
@@ -162,7 +162,7 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a record again as ours, with this stamp or the next one. Its time to live moves with the stamp.
+   * Writes a record again as ours, with `stamp` or else the clock's next stamp. Its expiry time shifts with the stamp.
    */
   rewrite(slot: number, stamp?: Stamp): void {
     const { key, kind, timeMs, value } = copyEntry(this.read(slot));
@@ -256,7 +256,7 @@ export class MapStore implements ReconcileStore {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
-    // An older release has expired the value by a clock that is ahead of ours.
+    // A member of an older release has expired this value too early, because its clock is ahead of ours.
     if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
       return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {
@@ -300,9 +300,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Another member has a newer version of a record that only this node may write. It comes from a previous process of
-   * this node, or it is forged. So this node writes its own version again, or a deletion when it has none. Returns
-   * false when there is nothing to defend.
+   * Handles a newer version, from another member, of a record that only this node may write. That version comes from a
+   * previous process of this node, or it is forged. So this node writes its own version again, or a deletion when it
+   * has none. Returns false when there is nothing to defend.
    */
   #defend(entry: StateEntry, slot: number): boolean {
     const value = slot < 0 ? undefined : this.valueAt(slot);
@@ -418,7 +418,7 @@ export class MapStore implements ReconcileStore {
     this.tombstones.bound();
   }
 
-  /** Ends a value whose time is over, or brings it back when our clock was ahead. */
+  /** Expires a value whose TTL is over, or revives one that expired only because our clock was ahead. */
   #review(slot: number, wallMs: number): void {
     const entry = this.read(slot);
     const key = parseKey(entry.key) as RecordKey;
@@ -462,7 +462,10 @@ export class MapStore implements ReconcileStore {
     return new Set(this.#ownerWriters().map(nodeOf));
   }
 
-  /** When the latest process of this node that has owned records opened the map, by its own clock; else 0. */
+  /**
+   * The latest generation of this node that has owned records, which is when that process opened the map by its own
+   * clock. 0 if there is none.
+   */
   generationOfOwner(node: string): number {
     const writers = this.#ownerWriters().filter((writer) => nodeOf(writer) === node);
     return writers.reduce((latest, writer) => Math.max(latest, generationOf(writer) || 0), 0);
@@ -483,9 +486,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * An old version arrives for which there is a dormant tombstone. The tombstone becomes active again, with
-   * the time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step
-   * later, because the writer is now another one, and the writer decides between equal stamps.
+   * Reactivates a dormant tombstone when an old version of its key arrives. The tombstone is written again, with the
+   * time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step later, because
+   * its writer has changed, and the writer's name breaks ties between equal stamps.
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;
@@ -527,7 +530,7 @@ export class MapStore implements ReconcileStore {
     this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), false);
   }
 
-  /** Our own records from a snapshot belong to this process from now on. */
+  /** Makes our own records from a snapshot belong to this process. */
   adopt(): void {
     for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);

@@ -3,7 +3,7 @@ import type { HybridClock, Stamp } from './clock.ts';
 import type { RecordValue, Space } from './record.ts';
 import type { RecordTable } from './record-table.ts';
 
-/** What the parts of a MapStore that rewrite this node's own records need of it. */
+/** The part of a MapStore that is needed by the components that rewrite this node's own records. */
 export interface OwnRecords extends Pick<ReconcileStore, 'apply'> {
   readonly node: string;
   readonly wallMs: number;

@@ -21,7 +21,7 @@ export class OwnWriters {
     const seen = this.#log.version(writer);
     if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };
     // Others have seen writes of ours that we do not know. Either one of them is malicious, or this machine was
-    // restored from an old state. They would mistake our next write for one of those. With a new name they cannot.
+    // restored from an old state. They would mistake our next write for one of those. So switch to a new writer name.
     this.#generation = Math.max(wallMs, this.#generation + 1);
     return this.next(space, wallMs);
   }

@@ -24,8 +24,8 @@ export function hasEnded({ kind, value }: StateEntry, wallMs: number): boolean {
 }
 
 /**
- * True for a record that only a wrong clock can have made: it was written, or its value ended, after
- * `limitMs`, a time in the future.
+ * True for a record that only a wrong clock can have made: it was written, or its value ended, after `limitMs` (which
+ * lies in the future).
  */
 export function isAhead({ timeMs, kind, value }: StateEntry, limitMs: number): boolean {
   return timeMs > limitMs || (kind === KIND.tombstone && expiryOf(value) > limitMs);
@@ -41,8 +41,8 @@ export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): 
 }
 
 /**
- * The latest stamp that the writer of a record has seen for its key. That is the record's own, unless the
- * time has gone back.
+ * The latest stamp that the writer of a record has seen for its key. That is the record's own stamp, unless the time
+ * has gone back.
  */
 export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
   const base = baseTimeOf(value) < timeMs ? undefined : decodeValue(value)?.base;

@@ -6,17 +6,17 @@ const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
 
 /**
- * Remembers when keys were deleted whose tombstones no longer exist. This is our proof when we notify a member that its
- * write was deleted. Without proof, a malicious member that misreports what others have seen could make us delete their
- * records. To keep it small, all keys in the same hash bucket share one time. That is enough, because the table is
- * queried only for writes that this node covers.
+ * Remembers the deletion times of keys whose tombstones have been collected. This is our proof when we notify a member
+ * that its write was deleted. Without proof, a malicious member that misreports what others have seen could make us
+ * delete their records. To keep it small, all keys in the same hash bucket share one time. That is enough, because the
+ * table is queried only for writes that this node covers.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);
-  /** The places that have a time. */
+  /** The buckets that hold a deletion time. */
   readonly #places: number[] = [];
 
-  /** A key was deleted at this time. `position` is its position in the hash index. */
+  /** Notes that a key was deleted at this time. `position` is its position in the hash index. */
   note(position: number, timeMs: number): void {
     if (this.#deletedMs.length === 0) this.#deletedMs = new Float64Array(PLACES);
     const place = position >>> (32 - PLACE_BITS);
@@ -24,7 +24,7 @@ export class PurgedTombstones {
     this.#deletedMs[place] = Math.max(this.#deletedMs[place] as number, timeMs);
   }
 
-  /** True when this key, or another one with the same place, was deleted at this time or later. */
+  /** True when this key, or another one in the same bucket, was deleted at this time or later. */
   has(position: number, timeMs: number): boolean {
     return timeMs <= (this.#deletedMs[position >>> (32 - PLACE_BITS)] ?? Number.NEGATIVE_INFINITY);
   }

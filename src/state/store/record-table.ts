@@ -13,7 +13,10 @@ const PAGE_BITS = 10;
 const PAGE = 1 << PAGE_BITS;
 const MASK = PAGE - 1;
 
-/** The fields of a record fill one cache line. Indexes in `numbers` of its row, and in `words`. */
+/**
+ * The layout of a record's row, which fills one cache line. These constants are the indexes of its fields in the views
+ * `numbers` and `words`.
+ */
 const NUMBER = { sequence: 0, timeMs: 1, stride: 8 } as const;
 const WORD = {
   heapPage: 5,
@@ -50,7 +53,7 @@ export class RecordTable {
   /** Bytes of keys and values. */
   bytes = 0;
 
-  /** `key` has four u32 words, the same on all nodes (StateHash). */
+  /** `key` is the hash key: four u32 words, the same on all nodes (StateHash). */
   constructor(key: Uint32Array, kernel?: MapRecords) {
     this.hash = new StateHash(key, kernel);
     this.index = new HashIndex(this.hash.keyId);
@@ -77,13 +80,13 @@ export class RecordTable {
     return this.findAt(this.hash.position, key);
   }
 
-  /** Finds the key of a record, whose hash position may be known. */
+  /** Like find(), for the key of a record, whose hash position may already be known. */
   findOf(entry: StateEntry): number {
     this.hash.ofKeyOf(entry);
     return this.findAt(this.hash.position, entry.key);
   }
 
-  /** The same when the position is known. */
+  /** Like find(), for a key whose hash position is known. */
   findAt(position: number, key: Uint8Array): number {
     return this.index.find(position, (slot) => {
       const { words } = this.#pages[slot >>> PAGE_BITS] as Page;
@@ -159,7 +162,7 @@ export class RecordTable {
     const { numbers, words, writers } = this.#pages[target >>> PAGE_BITS] as Page;
     const at = (target & MASK) * WORD.stride;
     if (slot >= 0) {
-      // The key is the same, and with it the position.
+      // The key is unchanged, so its position in the index is too.
       this.index.replace(slot, position, low, high);
       this.log.remove(this.writer(slot), this.sequence(slot), slot);
       this.#releaseBytes(words, at);

@@ -79,7 +79,7 @@ export function parseKey(key: Uint8Array): RecordKey | undefined {
   return restAt > key.length ? undefined : new RecordKey(key, restAt);
 }
 
-/** The first key of a group, which names it. */
+/** The lowest key of a group, which identifies the group. */
 export function groupKey(space: Space, group: Uint8Array): RecordKey {
   const key = recordKey(space, group, EMPTY);
   return new RecordKey(key, key.length);
@@ -110,7 +110,7 @@ export function generationOf(writer: string): number {
   return Number.parseInt(writer.slice(writer.lastIndexOf('#') + 1), 36);
 }
 
-/** The tag of a write, which is a dot. */
+/** Encodes the tag of a write, which is its dot (writer and sequence). */
 export function tagOf(writer: string, sequence: number): Uint8Array {
   return bytesOf(`${writer}@${sequence.toString(36)}`);
 }
@@ -207,7 +207,7 @@ function headNumber(value: Uint8Array, flag: number): number {
   if (flags === undefined || (flags & ~(FLAG.expires | FLAG.base)) !== 0) return -1;
   let found = 0;
   let at = 1;
-  // The expiry, then time and counter of the base.
+  // The head holds the expiry first, then the time and the counter of the base.
   const baseAt = flags & FLAG.expires ? 1 : 0;
   const wanted = (flags & flag) === 0 ? -1 : flag === FLAG.base ? baseAt : 0;
   for (let i = 0; i < baseAt + (flags & FLAG.base ? 2 : 0); i++) {

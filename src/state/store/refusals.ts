@@ -10,8 +10,9 @@ const REFUSALS_MAX = 4096;
 const REFUSAL_MS = 600_000;
 
 /**
- * Remembers the lowest refused sequence of each writer (over a limit, or a clock too far ahead). We may accept such a
- * record later, so nobody must conclude that we have seen its deletion. Therefore coverage stops below it.
+ * Remembers the lowest refused sequence of each writer (refused for exceeding a limit, or because the writer's clock is
+ * too far ahead). We may accept such a record later, so nobody must conclude that we have seen its deletion. Therefore
+ * coverage stops below it.
  */
 export class Refusals {
   readonly #bySequence = new BoundedMap<string, { readonly sequence: number; readonly atMs: number }>(REFUSALS_MAX);

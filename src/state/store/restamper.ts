@@ -7,8 +7,8 @@ import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } fr
 import { KIND } from './record-table.ts';
 
 /**
- * How long we wait for a record's writer to restamp it before we do, ms. Meanwhile its latest version can reach us.
- * Restamping an earlier version would overwrite that one.
+ * How long we wait for a record's writer to restamp it before we do, ms. The wait lets the record's latest version
+ * reach us, which restamping an earlier version would overwrite.
  */
 const WRITER_FIRST_MS = 10_000;
 
@@ -21,11 +21,19 @@ const WRITER_FIRST_MS = 10_000;
 export class Restamper {
   readonly #store: OwnRecords;
   readonly #writers: OwnWriters;
-  /** The last sequence of each of our writers before the time came into doubt; undefined while it is not. */
+  /**
+   * The last sequence of each of our writers before the time came into doubt; undefined while the time is not in doubt.
+   */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
-  /** Work for repair(): the jump, and the writes after `trusted` if they move forward with it. */
+  /**
+   * Pending work for repair(): the size of the jump and, in `trusted`, the sequences after which our writes move
+   * forward with the jump, if any do.
+   */
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
-  /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
+  /**
+   * True when a restored snapshot had records from the future. A clock vote has to show whether their timestamps or our
+   * time are wrong.
+   */
   #hasRestoredAhead = false;
   /**
    * The entries that defend() has deferred, by slot, the oldest first. They are kept because other members may not send
@@ -43,18 +51,20 @@ export class Restamper {
     return this.#pending !== undefined || this.#deferred.size > 0;
   }
 
-  /** The machine's clock has jumped. */
+  /** Call this when the machine's clock has jumped. */
   doubt(): void {
     this.#trusted = this.#writers.sequences();
   }
 
-  /** Our time has jumped. `isVoted`: the other members have shown that it was wrong before. */
+  /**
+   * Call this when our time has jumped. `isVoted` is true when a vote of the other members has shown that it was wrong.
+   */
   step(byMs: number, isVoted: boolean): void {
     const trusted = isVoted && byMs > 0 ? this.#trusted : undefined;
     this.#pending = { byMs: byMs + (this.#pending?.byMs ?? 0), trusted };
   }
 
-  /** A vote is over. */
+  /** Call this when a clock vote is over. */
   settle(isConfirmed: boolean): void {
     if (isConfirmed) this.#trusted = undefined;
     if (this.#hasRestoredAhead) this.#pending ??= { byMs: 0, trusted: undefined };
@@ -66,7 +76,7 @@ export class Restamper {
     else this.#hasRestoredAhead = true;
   }
 
-  /** Writes our records with a wrong stamp again. Stamps after `limitMs` are in the future. */
+  /** Rewrites those of our records that have a wrong stamp. Stamps after `limitMs` are in the future. */
   repair(wallMs: number, limitMs: number): void {
     const store = this.#store;
     if (this.#pending === undefined && store.clock.timeMs <= limitMs) return;
@@ -94,8 +104,8 @@ export class Restamper {
   }
 
   /**
-   * `entry` has a later stamp than `held`. If it was written before `held` all the same, the time went back
-   * in between, and `held` needs a new stamp. Returns true when `held` stays.
+   * Defends `held` against `entry`, which has a later stamp. If `entry` was nevertheless written before `held`, the
+   * time went back in between, and `held` needs a new stamp. Returns true when `held` stays.
    */
   defend(nowMs: number, slot: number, held: StateEntry, entry: StateEntry): boolean {
     if (!this.#precedes(entry, held)) return false;

@@ -6,7 +6,7 @@ import { expiryOf, groupKey, parseElement, type RecordKey, SPACE, type Space } f
 const SECOND_MS = 1000;
 const NONE: ReadonlySet<number> = new Set();
 
-/** Sets of slots by an id. Most have one slot, and are kept as a number. */
+/** Sets of slots by an id. Most sets have one slot, and are stored as a plain number. */
 class SlotsBy<Id> {
   readonly #sets = new Map<Id, number | Set<number>>();
 
@@ -37,9 +37,9 @@ class SlotsBy<Id> {
  * will expire.
  */
 export class SlotSets {
-  /** All groups except the shared space, which contains most of a map. */
+  /** The slots of each group, except for the shared space, which contains most of a map. */
   readonly #groups = new SlotsBy<string>();
-  /** Values without tombstones: of each register, and of each element of a set. By versionsId(). */
+  /** The slots of the values (not tombstones) of each register and of each set element, by versionsId(). */
   readonly #versions = new SlotsBy<string>();
   /** Tombstones and expired values, with the time of their end, in the order in which they have ended here. */
   readonly #ended = new Map<number, number>();
@@ -65,7 +65,7 @@ export class SlotSets {
     return this.#groups.ids();
   }
 
-  /** A record was stored in a slot. `hasEnded`: it is a tombstone, or has expired. */
+  /** Adds a record that was stored in a slot. `hasEnded`: it is a tombstone, or has expired. */
   add(slot: number, key: RecordKey, { timeMs, value }: StateEntry, hasEnded: boolean): void {
     if (key.space !== SPACE.shared) this.#groups.add(key.groupId, slot);
     if (hasEnded) this.#ended.set(slot, Math.max(timeMs, expiryOf(value)));
@@ -73,7 +73,7 @@ export class SlotSets {
     if (!hasEnded && expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
   }
 
-  /** The record in a slot is about to be removed or replaced. */
+  /** Call this before the record in a slot is removed or replaced. */
   remove(slot: number, key: RecordKey, { value }: StateEntry): void {
     if (key.space !== SPACE.shared) this.#groups.remove(key.groupId, slot);
     if (this.#ended.delete(slot)) return;
@@ -86,8 +86,8 @@ export class SlotSets {
   }
 
   /**
-   * Slots of values that have expired since the last call. When the time has gone back, those of the records that now
-   * end in the future. Looks only once a second.
+   * Slots of values that have expired since the last call. When the time has gone back, it returns the slots of the
+   * records whose end now lies in the future. It checks only once a second.
    */
   due(wallMs: number): number[] {
     const [second, before] = [Math.floor(wallMs / SECOND_MS), this.#sweptSecond];

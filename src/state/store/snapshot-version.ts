@@ -6,7 +6,10 @@ export const MAGIC = bytesOf(`hearsay map ${SNAPSHOT_VERSION}\n`);
 /** The first line of a snapshot of any version is at most this long. */
 export const MAGIC_BYTES_MAX = 32;
 
-/** Says why a file that begins with these bytes is left alone; undefined unless it is of a newer version. */
+/**
+ * Returns why a file that begins with these bytes must not be touched: it has a newer format version. Otherwise
+ * undefined.
+ */
 export function newerVersionProblem(start: Uint8Array): string | undefined {
   const version = Number(/^hearsay map (\d+)\n/.exec(latin1(start.subarray(0, MAGIC_BYTES_MAX)))?.[1]);
   return version > SNAPSHOT_VERSION

@@ -74,7 +74,8 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // Written after the records, because a tombstone that was collected in the meantime is in neither of the other parts.
+  // Write the deletion history after the records, because a tombstone that was collected in the meantime is in neither
+  // of the other parts.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
   // Early readers of this format do not know this frame, so it is omitted when it is empty.
@@ -253,7 +254,7 @@ class Frames {
     return out;
   }
 
-  /** Reads the next frame, and returns whether this is its hash. */
+  /** Feeds the next frame into the hash chain, and returns whether `hash` is the correct hash for it. */
   isNext(frame: Uint8Array, hash: Uint8Array): boolean {
     this.feed(frame);
     const view = new DataView(hash.buffer, hash.byteOffset);

@@ -6,9 +6,9 @@ import type { RecordKey } from './record.ts';
 
 /** A change. Values are copies. */
 export interface StoreChange {
-  /** Valid during the call that reports the change. */
+  /** The record's key. It is valid only during the call that reports the change. */
   readonly key: RecordKey;
-  /** 'expire': its time to live is over, or its owner is gone. */
+  /** The kind of change. 'expire' means that the value's time to live is over, or that its owner is gone. */
   readonly type: 'set' | 'delete' | 'expire';
   /** The new value; undefined unless `type` is 'set'. */
   readonly payload: Uint8Array | undefined;
@@ -29,26 +29,29 @@ export interface StoreConflict {
 
 /** A tombstone that everybody has seen and that is still kept. */
 export interface Dormant extends Stamp {
-  /** The writer decides when a value has the same stamp. */
+  /** The tombstone's writer, which breaks the tie when a value has the same stamp. */
   readonly writer: string;
   readonly keptMs: number;
 }
 
 export interface StoreOptions {
   readonly node: string;
-  /** Larger than in all previous processes of this node. */
+  /** The generation of this process. It is larger than in all previous processes of this node. */
   readonly generation: number;
   /** The machine's clock, ms since 1970. It may be wrong, and it may jump. */
   readonly wallMs: () => number;
   readonly hashKey: Uint32Array;
-  /** Default: the TypeScript twin. */
+  /** The kernel that decodes and hashes records. Default: the TypeScript twin. */
   readonly kernel?: MapRecords | undefined;
   readonly limits: MapLimits;
   /** How far another clock may be ahead of ours, ms. Records that are further ahead are refused. */
   readonly driftMaxMs: number;
   /** Maximum number of dormant tombstones. */
   readonly dormantMax: number;
-  /** How long a member may be away, ms: the parts of counters are not folded for this long. Default for ever. */
+  /**
+   * How long a member may be away, ms. The parts of counters are not folded before they reach this age. Default: never
+   * folded.
+   */
   readonly retentionMs?: number;
   /** Called in the middle of an operation, like `conflicted`, so it must not use the store for writing. */
   readonly changed?: (change: StoreChange) => void;
