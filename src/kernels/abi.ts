@@ -5,7 +5,7 @@ import * as layout from './layout.ts';
 /** What the addon's `abi()` returns: every constant that both languages share, under its TypeScript name. */
 export type Abi = Readonly<Record<string, number | string | Readonly<Record<string, number>>>>;
 
-/** The constants of TypeScript in the same form. C++ must have the same ones. */
+/** The constants of the TypeScript side, in the form of Abi. C++ must have the same ones. */
 export function ownAbi(): Abi {
   const all: Record<string, number | string | Readonly<Record<string, number>>> = {};
   for (const [name, value] of [...Object.entries(layout), ...Object.entries(contract)]) {
@@ -15,9 +15,9 @@ export function ownAbi(): Abi {
 }
 
 /**
- * Lists the differences between two sets of constants, one line each, for people. The loader refuses an addon
- * that differs: it was built from other sources, so it would lay out the arenas differently. Of the constants
- * in `protocol`, C++ has only those that it uses.
+ * Lists the differences between two sets of constants, one human-readable line each. The loader refuses an addon that
+ * differs: it was built from other sources, so it would lay out the arenas differently. Of the constants in `protocol`,
+ * C++ has only those that it uses.
  */
 export function abiDifferences(theirs: Abi, ours: Abi = ownAbi(), protocol: Abi = constants): string[] {
   const a = flatten(theirs);

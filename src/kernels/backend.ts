@@ -40,10 +40,13 @@ export type BackendRequest = BackendName | 'auto';
 /** Makes kernels of one kind, each in a new arena. A table needs interners of the same backend. */
 export interface Backend {
   readonly name: BackendName;
-  /** Why this backend was chosen, for people: shown by stats and the command line. */
+  /** Why this backend was chosen, as human-readable text. Stats and the command line show it. */
   readonly reason: string;
   readonly mapRecords: MapRecords;
-  /** The addon has AES-GCM where the process exports OpenSSL. Otherwise this is `node:crypto`. */
+  /**
+   * Creates an AES-GCM cipher. It is the addon's where the process exports OpenSSL, and otherwise that of
+   * `node:crypto`.
+   */
   readonly createCipher: (key: Uint8Array) => Cipher;
   createInterner(options: InternerArenaOptions): Interner;
   createPacketCodec(options: PacketCodecOptions): PacketCodec;
@@ -76,7 +79,7 @@ export interface EngineKernelOptions {
   readonly profiles?: Interner;
   /** Initial capacity for names and profiles. Default as for members. */
   readonly nameCapacity?: number;
-  /** Starts small, for thousands of engines in one process. Default false. */
+  /** True to start with small sizes, for running thousands of engines in one process. Default false. */
   readonly compact?: boolean;
   readonly sync?: SyncKernels;
 }
@@ -113,8 +116,7 @@ const QUEUE_SIZES = {
  * Queue sizes for thousands of engines in one process: a tenth of the memory. An engine that needs more grows.
  */
 const COMPACT_QUEUE_SIZES = {
-  // Not smaller: growing costs as much as a dozen updates, and all engines would grow at the same
-  // moment.
+  // Do not make this smaller: growing costs as much as a dozen updates, and all engines would grow at the same moment.
   capacity: 128,
   heapBytes: 8 * 1024,
   requestCapacity: 16,
@@ -208,7 +210,10 @@ function ofClass<T extends Interner>(expected: abstract new (...args: never) => 
 /** Initial number of rows. */
 const SYNC_ROWS = 1024;
 
-/** Most engines in tests and simulators never exchange a digest, so these kernels are made at first use. */
+/**
+ * Creates the kernels of delta push-pull. Most engines in tests and simulators never exchange a digest, so these
+ * kernels are made at first use.
+ */
 function syncKernels(makers: Makers): SyncKernels {
   let digest: Digest | undefined;
   let delta: Delta | undefined;
@@ -234,7 +239,7 @@ function withEngineKernels(name: BackendName, reason: string, makers: Makers): B
       const strings = options.nameCapacity ?? members;
       const shared = options.shared ?? false;
       const { rngSeed } = options;
-      // With different seeds, strings that collide in one interner do not collide in the other.
+      // Use different hash seeds, so that strings that collide in one interner do not collide in the other.
       const names =
         options.names ??
         makers.createInterner({ capacity: strings, heapBytes: strings * NAME_BYTES, hashSeed: rngSeed >>> 0, shared });

@@ -39,7 +39,7 @@ export const CHANGE_KIND = {
   confirm: 3,
   /** Dead or left; `status` says which. */
   dead: 4,
-  /** We were accused or imitated. Our incarnation was raised, and our alive message must be sent. */
+  /** We were accused or impersonated. Our incarnation was raised, and our alive message must be sent. */
   refute: 5,
   /** Another address claims a known name. */
   conflict: 6,
@@ -76,11 +76,11 @@ export const MERGE_FLAG = {
   fastPath: 2,
 } as const;
 
-/** What the table and the addon's socket may finish without the engine: the bits of TABLE.fastPath. */
+/** What the table and the addon's socket may handle without the engine: the bits of TABLE.fastPath. */
 export const FAST_PATH = {
   /** Pings from which the engine would learn nothing. */
   pings: 1,
-  /** Updates from our slice leader, and those that their origin sends. */
+  /** Updates that come from our slice leader, or directly from the member where they originate. */
   fromLeader: 2,
   fromOrigin: 4,
   /** Among those updates, also the alive messages of unknown members. */
@@ -102,7 +102,7 @@ export const PICK = {
 
 interface Kernel {
   readonly backend: BackendName;
-  /** The addon's object. A twin has none. */
+  /** The addon's object behind a native kernel. A TypeScript twin has none. */
   readonly handle?: object;
   readonly arena: Arena;
   /** Views of the arena. setArena() replaces them. */
@@ -128,7 +128,7 @@ export interface Interner extends Kernel {
   intern(bytes: Uint8Array): number;
   /** Returns the id of these bytes without adding a reference; 0 when they are unknown. */
   lookup(bytes: Uint8Array): number;
-  /** The same for a part of `bytes`. */
+  /** Like lookup(), for a part of `bytes`. */
   lookupAt(bytes: Uint8Array, at: number, length: number): number;
   retain(id: number): void;
   /** Removes a reference. After the last one, id and block are freed and zeroed. */
@@ -218,9 +218,9 @@ export interface MemberTable extends Kernel {
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
   /**
-   * Merges the records of one datagram as far as they need no decision (js/fast-merge.ts), and returns true when that
-   * was all of them. Otherwise pass the whole datagram to merge(). Its changes are only in the journal, where
-   * TABLE.unread counts them. The engine acts on them before it calls anything else.
+   * Merges the records of one datagram up to the first that needs a decision of the engine (js/fast-merge.ts), and
+   * returns true when it has merged all of them. Otherwise pass the whole datagram to merge(). Its changes are only in
+   * the journal, where TABLE.unread counts them. The engine acts on them before it calls anything else.
    */
   absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean;
 
@@ -249,7 +249,8 @@ export interface MemberTable extends Kernel {
    * `mask` consists of PICK bits. Dead members are chosen only when they died at most `deadForMs` ago. Never
    * chooses ourselves or `exceptSlot` (-1 = none).
    *
-   * It is exhaustive below 3 x `count` entries. Otherwise it makes up to three draws per entry, and may find fewer.
+   * In a table with fewer than 3 x `count` entries, it looks at all of them. Otherwise it makes up to three draws per
+   * entry, and may find fewer.
    */
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
 

@@ -57,8 +57,8 @@ export const BLOCK_BYTES_MAX = 2048;
  */
 
 /**
- * Longest hash chain of an interner. Honest strings make chains of at most ten; longer ones consist of
- * strings that somebody made to collide.
+ * Longest hash chain of an interner. Ordinary strings make chains of at most ten; longer ones consist of strings that
+ * somebody made to collide.
  */
 export const CHAIN_MAX = 64;
 /** The result of intern() for a string whose hash chain is full. Never an id. */
@@ -178,13 +178,13 @@ export const TABLE = {
   nameDigest: 144, // sum of the ring positions of the living members
   stateDigest: 148, // sum of their stateHash()
   journalEnd: 152, // entries that were ever written to the journal (wraps)
-  unread: 156, // so many of the last entries were written by absorb(), and the engine has not acted on them
+  unread: 156, // number of the last entries that absorb() wrote and that the engine has not acted on yet
   successor: 160, // the three watched members, each as slot + 1 or 0. Written by the engine
   predecessor: 164,
   leader: 168,
   fastPath: 172, // FAST_PATH bits. Written by the engine
   changedMs: 176, // f64: when a living member last joined, failed or left
-  secondNameDigest: 184, // the same two sums over secondHash() of each term, for those who compare 64 bits
+  secondNameDigest: 184, // the same two sums over secondHash() of each term, for 64-bit comparisons
   secondStateDigest: 188,
   journalOffset: 192,
   outOffset: 4288,
@@ -218,7 +218,7 @@ export const CHANGE = {
   record: 12, // index of the codec record that caused it, NO_RECORD if none
   nameId: 16,
   ext: 20,
-  update: 24, // written by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as made
+  update: 24, // =>
   stride: 32,
 } as const;
 export const NO_RECORD = 0xffffffff;
@@ -296,9 +296,9 @@ export const QUEUE = {
   laneBytes0: 144, // sum of the message lengths of a lane
   laneBytes1: 148,
   userCredit: 152, // bytes that the user lane may use in the next packets
-  laneListed0: 156, // length of the order list, with places whose entries were removed
+  laneListed0: 156, // length of the order list, including the places of removed entries
   laneListed1: 160,
-  laneSorted0: 164, // so many entries of the list are in order; newer ones follow
+  laneSorted0: 164, // this many entries of the list are in order; newer ones follow
   laneSorted1: 168,
   queuedCount: 172, // messages that were queued, since creation (wraps)
   requestsOffset: 192,
@@ -385,7 +385,7 @@ export const DELTA = {
   dictionaryCapacity: 68, // power of two
   outLength: 72,
   dictionaryCount: 76,
-  writesStarts: 80, // not 0: encode() adds the starts of members. Written by the engine
+  writesStarts: 80, // not 0: encode() adds members' start times. Written by the engine
   slotsOffset: 128,
 } as const;
 /**
@@ -402,7 +402,7 @@ export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, stri
  */
 export const DELTA_FLAG = {
   status: 3,
-  /** Together with `ext`, instead of a status: the row is alive, and its start follows the capability flags. */
+  /** Together with `ext`, instead of a status: the row is alive, and its start time follows the capability flags. */
   start: 1,
   ip16: 4,
   samePort: 8,

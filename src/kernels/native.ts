@@ -22,7 +22,7 @@ export interface NativeLoad {
   readonly addon?: NativeAddon;
   /** The file that was loaded. */
   readonly path?: string;
-  /** Why there is no addon, for people. */
+  /** Why there is no addon, as human-readable text. */
   readonly problem?: string;
 }
 
@@ -35,8 +35,8 @@ const ownFile = import.meta.url === undefined ? '' : fileURLToPath(import.meta.u
 const packageRoot = /^(.*[\\/])((src|modules)[\\/]kernels|dist[\\/](cjs|esm|cli))[\\/][^\\/]+$/.exec(ownFile)?.[1];
 
 /**
- * Linux has two C libraries, and a binary for one does not run with the other. With musl, the list of loaded
- * files contains its loader. (`process.report` knows it too, but takes a hundred times as long.)
+ * Detects the C library. Linux has two (glibc and musl), and a binary for one does not run with the other. With musl,
+ * the list of loaded files contains its loader. (`process.report` knows it too, but takes a hundred times as long.)
  */
 function libc(): string {
   try {
@@ -62,7 +62,7 @@ function candidates(): string[] {
   );
 }
 
-/** Chooses the advice that helps this reader: a package from npm has no sources to build from. */
+/** Chooses the advice that suits the installation, because a package from npm has no sources to build from. */
 function advice(inCheckout: string, installed: string): string {
   return existsSync(`${packageRoot}binding.gyp`) ? inCheckout : installed;
 }
@@ -99,7 +99,7 @@ function tryLoad(path: string): NativeAddon | string {
   try {
     addon = nodeModule.createRequire(path)(path) as NativeAddon;
   } catch (error) {
-    // Only the first line: Node adds the list of requiring modules.
+    // Keep only the first line, because Node appends the list of requiring modules.
     const [reason] = errorMessage(error).split('\n', 1);
     return `${path} is there but does not load: ${reason}`;
   }
@@ -145,8 +145,8 @@ export function hasNativeClass(name: string): boolean {
 }
 
 /**
- * The view through which C++ uses an arena. While C++ has its address, the memory must not move. So an
- * ArrayBuffer is marked: it cannot be transferred to another thread any more. (Shared memory never can.)
+ * Returns the view through which C++ uses an arena. While C++ has its address, the memory must not move. So an
+ * ArrayBuffer is marked as untransferable to other threads. (Shared memory can never be transferred.)
  */
 export function lend(arena: Arena): Uint8Array {
   if (arena instanceof ArrayBuffer) markAsUntransferable(arena);

@@ -5,8 +5,9 @@ import type { SealOptions } from './packet.ts';
 type UseSeal = (cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array) => void;
 
 /**
- * Returns a function that tells the addon's socket how datagrams are sealed, at once and with each new primary key. The
- * addon gets the nonces, and so answers pings, only when datagrams are sealed in the same way in both directions.
+ * Returns a function that tells the addon's socket how datagrams are sealed, both immediately and whenever the primary
+ * key changes. The addon gets the nonces, and so answers pings, only when datagrams are sealed in the same way in both
+ * directions.
  */
 export function addonSeal(options: SealOptions): (use: UseSeal) => (() => void) | undefined {
   const { keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing } = options;

@@ -7,13 +7,13 @@
 /** Longest batch. It fits into one record of a link. */
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
- * Longest batch that fits into one datagram, beside names, label and encryption. This limit applies to each message,
- * and to any batch that contains a message short enough for a datagram of its own.
+ * Longest batch that fits into one datagram, leaving room for names, label and encryption. This limit applies to each
+ * message, and to any batch that contains a message short enough for a datagram of its own.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */
 export const BATCH_MESSAGES_MAX = 1024;
-/** What a message takes in a batch beside its data. */
+/** The overhead of each message in a batch, bytes. */
 export const BATCH_ENTRY_BYTES = 2;
 
 /** Writes a message that consists of `head` and `data` at this offset. Returns its end. */
@@ -63,8 +63,8 @@ export function cutBatch(batch: Uint8Array, bytesMax: number): { data: Uint8Arra
 }
 
 /**
- * The id of a batch's message, for leaves and for members that get it alone: the batch's id, with the index added to
- * its first two characters.
+ * The id of one message of a batch, for leaves and for members that get the message outside the batch: the batch's id,
+ * with the index added to its first two characters.
  */
 export function entryIdOf(batchId: string, index: number): string {
   const sum = batchId.charCodeAt(0) + (batchId.charCodeAt(1) << 8) + index;

@@ -7,7 +7,7 @@ import { MESSAGE } from './constants.ts';
  *   07 | count u8 | length u16 x count | part 1 | part 2 | ...
  */
 
-/** The limit of the format. hearsay sends at most COMPOUND_PARTS_MAX. */
+/** The format's limit on the number of parts. hearsay sends at most COMPOUND_PARTS_MAX. */
 export const COMPOUND_COUNT_MAX = 255;
 export const COMPOUND_PART_BYTES_MAX = 65535;
 

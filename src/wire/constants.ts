@@ -53,13 +53,13 @@ export const EXT = {
   present: 1,
   /** The process of the member answers, but its application thread is blocked. */
   stalled: 2,
-  /** Understands MESSAGE.sync. */
+  /** The member understands MESSAGE.sync. */
   deltaSync: 4,
-  /** Reads packed messages of replicated maps (state/replication/body.ts). Set together with `state`. */
+  /** The member reads packed messages of replicated maps (state/replication/body.ts). Set together with `state`. */
   packed: 8,
-  /** Runs the fast profile: may be suspected and declared dead on its terms. */
+  /** The member runs the fast profile, so it may be suspected and declared dead with that profile's timeouts. */
   fast: 16,
-  /** Has opened a replicated map. */
+  /** The member has opened a replicated map. */
   state: 32,
   /** Bits 6 and 7: the length of the pauses that its process has had (protocol §24.7). */
   pauseShift: 6,
@@ -83,8 +83,8 @@ export const LAYERS_KEY = 'Hl';
 export const START_KEY = 'Hb';
 export const START_BYTES = 6;
 /**
- * The bit among a member's layers that says: it announces its start, reads sync messages of version 2, and
- * reads the sender's tag in packets of layers. Older members relay this bit, though not the start itself.
+ * The bit among a member's layers that says: it announces its start time, reads sync messages of version 2, and reads
+ * the sender's tag in packets of layers. Older members relay this bit, though not the start time itself.
  */
 export const START_BIT = 0x8000;
 /**
@@ -101,7 +101,7 @@ export const REPAIR_BIT = 0x2000;
 export const MESSAGING_BIT = 0x1000;
 /** The bit among a member's layers that says: it announces which maps it has open (protocol §25). */
 export const MAPS_BIT = 0x0800;
-/** The id of the layer that says: it accepts links. */
+/** The id of the layer by which a member announces that it accepts links. */
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */
 export const DIGEST_KEY = 'Hd';
@@ -145,10 +145,10 @@ export type RejectCode = (typeof REJECT)[keyof typeof REJECT];
 /** How many compounds and compressed messages may be inside each other. */
 export const NESTING_MAX = 4;
 /**
- * Messages in one datagram. A compound cannot hold more, and no honest member puts one compound into another.
+ * The maximum number of messages in one datagram. A compound cannot hold more, and no honest member nests compounds.
  */
 export const MESSAGES_MAX = 255;
-/** Parts in one compound that we send. Releases before memberlist v0.2.4 misread 128 and more. */
+/** The maximum number of parts in a compound that we send. Releases before memberlist v0.2.4 misread 128 and more. */
 export const COMPOUND_PARTS_MAX = 127;
 export const NAME_BYTES_MAX = 512;
 export const META_BYTES_MAX = 512;
@@ -156,7 +156,8 @@ export const META_BYTES_MAX = 512;
 /**
  * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a larger step
  * is forged, or refutes a forged one. If we believed any step, a single datagram could bring a member to the largest
- * incarnation, and then it could refute nothing any more. The limit allows one change per second for half a year.
+ * incarnation, and then it could refute nothing any more. The limit still covers a member that has raised its
+ * incarnation once per second for half a year.
  */
 export const LEAP_MAX = 0x1000000;
 /**

@@ -85,7 +85,10 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
   return source;
 }
 
-/** The random start, then the count as a double. native/io/nonces.hpp draws from the same memory. */
+/**
+ * The memory layout of a nonce source: the random start, then the count as a double. native/io/nonces.hpp draws from
+ * the same memory.
+ */
 const NONCE_STATE = { count: 16, bytes: 24 } as const;
 const nonceStates = new WeakMap<NonceSource, Uint8Array>();
 
@@ -175,8 +178,8 @@ export function decrypt(keys: readonly Uint8Array[], bytes: Uint8Array, aad: Uin
 }
 
 /**
- * memberlist does not check the padding. Here, a length above a block or above the message is rejected: only
- * an attack or a bug can cause it.
+ * Removes the padding. memberlist does not check it. Here, a padding that is longer than a block or than the message is
+ * rejected, because only an attack or a bug can cause it.
  */
 function withoutPadding(plain: Uint8Array): Uint8Array | number {
   const count = plain[plain.length - 1] ?? 0;
@@ -188,7 +191,7 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }
 
-/** Keyed by the identity of the key's array, which a keyring keeps for a long time. */
+/** The cipher of each key, looked up by the identity of the key's array, which a keyring keeps for a long time. */
 const ciphers = new WeakMap<Uint8Array, Cipher>();
 
 export function cipherOf(key: Uint8Array): Cipher {

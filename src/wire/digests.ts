@@ -6,7 +6,10 @@
  */
 export interface Digests {
   readonly members: number;
-  /** Of the state that layers share, by its id. undefined: `members` is a digest of names. */
+  /**
+   * The checksums of the state that layers share, by checksum id. When this is undefined, `members` is a digest of
+   * names.
+   */
   readonly checksums: ReadonlyMap<number, number> | undefined;
 }
 
@@ -16,11 +19,11 @@ export const STATE_DIGEST_AT = 1;
 /** Maximum number of checksums in a heartbeat. Further ones are left out. */
 export const CHECKSUMS_MAX = 24;
 
-/** All engines of a thread use these. */
+/** Scratch buffers that all engines of a thread share. */
 const bytes = new Uint8Array(5 + 8 * CHECKSUMS_MAX);
 const view = new DataView(bytes.buffer);
 
-/** The result is valid until the next call. */
+/** Encodes the digests. The result is valid until the next call. */
 export function encodeDigests({ members, checksums }: Digests): Uint8Array {
   view.setUint32(checksums ? STATE_DIGEST_AT : 0, members);
   if (!checksums) return bytes.subarray(0, 4);
@@ -37,7 +40,7 @@ export function encodeDigests({ members, checksums }: Digests): Uint8Array {
 
 const NONE: ReadonlyMap<number, number> = new Map();
 
-/** undefined for bytes of any other form. */
+/** Decodes the digests. Returns undefined when the bytes have neither form. */
 export function decodeDigests(encoded: Uint8Array): Digests | undefined {
   const { length } = encoded;
   if (length > bytes.length || (length !== 4 && length !== 5 + 8 * (encoded[0] ?? 0))) return undefined;

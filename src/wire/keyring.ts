@@ -35,7 +35,7 @@ export class Keyring {
     return ring;
   }
 
-  /** @internal From now on its keys use the ciphers of a backend. */
+  /** @internal Makes the ring's keys use the ciphers of a backend. */
   useCiphers(create: (key: Uint8Array) => Cipher): this {
     this.#createCipher = create;
     for (const key of this.#keys) setCipher(key, create(key));

@@ -9,12 +9,15 @@ import { LARGE_BYTES } from './stream-job.ts';
  *   layer id u8 | body      or      ff | the same, compressed with LZW
  */
 const COMPRESSED = 0xff;
-/** Longest message of a layer on a link. Half of its window, so that the next one can follow at once. */
+/**
+ * Longest message of a layer on a link. It is half of the link's flow-control window, so that the next message can
+ * follow at once.
+ */
 export const LAYER_FRAME_BYTES_MAX = 1024 * 1024;
 
 type Options = Pick<SealOptions, 'compression' | 'compress' | 'decompress'>;
 
-/** All engines of a thread share it, because one of them works at a time. */
+/** A scratch buffer. All engines of a thread share it, because only one of them runs at a time. */
 let scratch: Uint8Array | undefined;
 
 /** False when the message is too long for a link, or for compression in one turn. */
@@ -32,7 +35,7 @@ export function packLayerFrame(message: Uint8Array, { compression, compress = lz
   return scratch.slice(0, 1 + length);
 }
 
-/** Returns the message, or -REJECT. It is valid until the next call. */
+/** Returns the message, or -REJECT. The message is valid until the next call. */
 export function openLayerFrame(frame: Uint8Array, { decompress = lzwDecompress }: Options): Uint8Array | number {
   if (frame.length > LAYER_FRAME_BYTES_MAX) return -REJECT.oversized;
   if (frame[0] !== COMPRESSED) return frame;

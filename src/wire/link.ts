@@ -21,7 +21,7 @@ import type { Keyring } from './keyring.ts';
 
 /** What a link carries. All but the first go only to members that announce MESSAGING_BIT. */
 export const LINK = {
-  /** Messages of the programs, and the requests to members that know no other kind. */
+  /** Messages of the programs, and the requests to members that support no other kind of link. */
   program: 1,
   /** Messages of layers, which the engines handle. */
   layers: 2,
@@ -140,7 +140,7 @@ export class RecordWriter {
     return out;
   }
 
-  /** The system has copied this record, so its memory can hold another one. */
+  /** Call this when the operating system has copied a record, so that its memory can be reused for another one. */
   recycle(record: Uint8Array): void {
     outgoing.giveBack(record);
   }
@@ -149,7 +149,7 @@ export class RecordWriter {
 /** Reads the records of one direction, from chunks of any size. It holds at most one record. Never throws. */
 export class RecordReader {
   readonly #keys: LinkKeys;
-  /** Begins with the header of the current record. */
+  /** The additional authenticated data (AAD). It begins with the header of the current record. */
   readonly #aad: Uint8Array;
   readonly #head: DataView;
   /** Length of the current record's body; -1 while its header is read. */
@@ -213,7 +213,8 @@ export class RecordReader {
     const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
     if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;
     const credit = this.#head.getUint32(13);
-    // The version of an envelope is not authenticated, and version 0 would remove bytes as padding.
+    // Accept only version 1. The version of an envelope is not authenticated, and version 0 would remove bytes as
+    // padding.
     const data = !isEncrypted ? new Uint8Array(body) : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
     if (body !== piece) incoming.giveBack(body);
     return typeof data === 'object' ? { flags, credit, data } : REJECT.decryptFailed;

@@ -5,11 +5,11 @@ import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
  * that they do not know.
  */
 export const NOTE = {
-  /** From our engine: the sender has maps in the form of the first version, without this layer. */
+  /** From our engine: the sender uses the first version of the map protocol, which does not have this layer. */
   noLayer: 0,
   /** The asker's monotonic clock | the time that it uses, in ms as varints. */
   clockRequest: 1,
-  /** That monotonic clock | the machine's clock | the time in use | for how long it has been in use. */
+  /** The asker's monotonic clock, echoed | the machine's clock | the time in use | for how long it has been in use. */
   clockAnswer: 2,
   /** A whole message about a map follows. */
   map: 3,
@@ -21,7 +21,7 @@ export const NOTE = {
   differs: 6,
 } as const;
 
-/** The id of a map's checksum in heartbeats. Its name follows the length at `at`. */
+/** The id of a map's checksum in heartbeats. The map's name, with its length prefix, is at `at`. */
 export function mapIdAt(bytes: Uint8Array, at: number): number {
   return mixBits(hashBytes(HASH_START, bytes, at + 1, Math.min(bytes.length, at + 1 + (bytes[at] ?? 0))));
 }
@@ -30,7 +30,7 @@ export function wordBytes(value: number): Uint8Array {
   return Uint8Array.of(value, value >>> 8, value >>> 16, value >>> 24);
 }
 
-/** undefined unless the bytes from `at` on are one u32 LE. */
+/** Reads the u32 LE at `at`. Returns undefined unless exactly four bytes remain. */
 export function lastWord({ buffer, byteOffset, length }: Uint8Array, at: number): number | undefined {
   return length === at + 4 ? new DataView(buffer, byteOffset).getUint32(at, true) : undefined;
 }

@@ -130,7 +130,7 @@ const KEY = {
 // One writer per thread is enough: no encoder calls another one, or code that could.
 const writer = new MsgpackWriter(new Uint8Array(0));
 
-/** More than the keys and headers of the fields of pingSource(). */
+/** An upper bound on the bytes that the keys and headers of pingSource()'s fields take. */
 const SOURCE_KEYS_BYTES = 64;
 
 /** The fields of a ping that identify its sender. They are the same in all pings of a member. */
@@ -229,13 +229,13 @@ export interface AliveParts {
   readonly nodeLength: number;
   readonly vsnAt: number;
   readonly vsnLength: number;
-  /** -1 when it has no start. */
+  /** The offset of the start time; -1 when the message has none. */
   readonly startAt: number;
 }
 
 /**
- * Encodes a received alive message again, to pass it on. The same as encodeAlive(), without a view of each
- * part: a node passes on thousands of them when many members join.
+ * Encodes a received alive message again, to pass it on. It works like encodeAlive(), but creates no view of each part,
+ * because a node passes on thousands of them when many members join.
  */
 export function encodeAliveAgain(
   out: Uint8Array,
@@ -358,7 +358,7 @@ function accusation(out: Uint8Array, at: number, type: number, message: Accusati
   return w.finish();
 }
 
-/** The Source fields of pings are the only fields that are omitted when they are empty (§3.1). */
+/** Counts the Source fields that a ping has. They are the only fields that are omitted when they are empty (§3.1). */
 function sourceCount(ping: Sourced): number {
   return (hasBytes(ping.sourceAddr) ? 1 : 0) + (ping.sourcePort === 0 ? 0 : 1) + (ping.sourceNode.length === 0 ? 0 : 1);
 }

@@ -18,7 +18,7 @@ export class MsgpackWriter {
     this.pos = pos;
   }
 
-  /** Starts again, on other bytes if they are given. */
+  /** Resets the writer, optionally to a new buffer. */
   reset(bytes: Uint8Array = this.bytes, pos = 0): this {
     this.bytes = bytes;
     this.pos = pos;

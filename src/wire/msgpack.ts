@@ -56,7 +56,7 @@ export class MsgpackReader {
     this.end = end;
   }
 
-  /** Starts again on other bytes. */
+  /** Resets the reader to new bytes. */
   reset(bytes: Uint8Array, pos = 0, end = bytes.length): this {
     this.bytes = bytes;
     this.pos = pos;
@@ -69,7 +69,7 @@ export class MsgpackReader {
     return this.status === REJECT.none;
   }
 
-  /** Sets the status unless there is one already. */
+  /** Sets the status, unless a failure was already recorded. */
   fail(status: number): void {
     if (this.status === REJECT.none) this.status = status;
   }
@@ -439,7 +439,7 @@ const HEADER_BYTES = new Uint8Array([
 
 const EMPTY = new Uint8Array(0);
 
-/** By first byte: the length of a number, a nil or a short text. 0 for other values. */
+/** The encoded length of a number, a nil or a short text, indexed by its first byte. 0 for other values. */
 const SHORT_BYTES = Uint8Array.from({ length: 256 }, (_, head) => {
   if (head >= 0xa0 && head <= 0xbf) return 1 + (head & 31);
   if (head >= 0xcc && head <= 0xcf) return 1 + (1 << (head - 0xcc));

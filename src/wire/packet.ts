@@ -31,7 +31,7 @@ export interface SealOptions {
   /** While encryption is on, encrypt what we send. */
   readonly verifyOutgoing: boolean;
   readonly compression: boolean;
-  /** Something in front of us removes the label. Then packets with a label are refused. */
+  /** True when something in front of us, such as a proxy, removes the label. Then packets with a label are refused. */
   readonly skipInboundLabelCheck: boolean;
   readonly nonces: NonceSource;
   /**
@@ -46,8 +46,8 @@ export interface SealOptions {
 
 export const CRC_HEADER_BYTES = 5;
 /**
- * These messages are never compressed. Only those with long names would get shorter, by a few bytes, and
- * trying costs more than the rest of a probe.
+ * These message types are never compressed. Only messages with long names would get shorter, by a few bytes, and the
+ * attempt costs more than the rest of a probe.
  */
 const UNCOMPRESSED: ReadonlySet<number | undefined> = new Set([
   MESSAGE.ping,
@@ -118,8 +118,8 @@ export class PacketSeal {
   }
 
   /**
-   * Wraps a message (or compound) for sending, with a CRC when `crc` is set (receivers with protocol max 5).
-   * Returns `message` itself when no layer applies, else bytes that are never overwritten.
+   * Wraps a message (or compound) for sending, with a CRC when `crc` is set (receivers with protocol max 5). Returns
+   * `message` itself when no wrapping applies, else bytes that are never overwritten.
    */
   seal(message: Uint8Array, crc: boolean): Uint8Array {
     const key = this.#key();
@@ -146,7 +146,7 @@ export class PacketSeal {
     return this.#options.verifyOutgoing ? this.#options.keyring?.primary : undefined;
   }
 
-  /** The compress message of `message` if it is shorter, else `message`. */
+  /** Returns `message` wrapped in a compress message if that is shorter, else `message` itself. */
   #compressed(message: Uint8Array): Uint8Array {
     const capacity = message.length - 1 - compressHeaderBytes(0);
     if (capacity <= 0 || UNCOMPRESSED.has(message[0])) return message;

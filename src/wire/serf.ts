@@ -7,10 +7,13 @@ export const SERF_VERSIONS = { min: 2, max: 5, current: 4 } as const;
 
 /** A Serf message is one of these bytes and a msgpack map. */
 const TYPE = { leave: 0, join: 1, state: 2 } as const;
-/** Lamport times have 64 bits. No pool gets this far, and below it they can be incremented exactly. */
+/**
+ * The highest accepted Lamport time. Lamport times have 64 bits, but no Serf pool gets this far, and doubles below this
+ * limit can be incremented exactly.
+ */
 const TIME_MAX = 2 ** 52;
 const INTENT_BYTES_MAX = NAME_BYTES_MAX + 64;
-/** Enough for a full event buffer and 20,000 members. */
+/** The size limit of a Serf state. It is enough for a full event buffer and 20,000 members. */
 const STATE_BYTES_MAX = 2 * 1048576;
 
 const TIME = bytesOf('LTime');
@@ -18,7 +21,9 @@ const NODE = bytesOf('Node');
 const STATUS_TIMES = bytesOf('StatusLTimes');
 const LEFT = bytesOf('LeftMembers');
 
-/** Says that a member has joined, or that its end is intended. Of two intents the later `time` wins. */
+/**
+ * A Serf intent: it says that a member has joined, or that it leaves on purpose. Of two intents the later `time` wins.
+ */
 export interface Intent {
   readonly name: string;
   readonly time: number;
@@ -40,7 +45,7 @@ export function encodeIntent({ name, time, isLeave }: Intent): Uint8Array {
   return writer.raw(TIME).uint(time).raw(NODE).raw(bytesOf(name)).written().slice();
 }
 
-/** undefined for every other user message. */
+/** Parses a join or leave intent. Returns undefined for every other user message. */
 export function parseIntent(data: Uint8Array): Intent | undefined {
   if ((data[0] !== TYPE.leave && data[0] !== TYPE.join) || data.length > INTENT_BYTES_MAX) return undefined;
   const reader = new MsgpackReader(data, 1);

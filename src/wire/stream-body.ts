@@ -25,10 +25,10 @@ function hasUserHeader(type: number): boolean {
 }
 
 const STAGE = { value: 0, pushPullHeader: 1, userHeader: 2, node: 3, raw: 4, sync: 5 } as const;
-/** A delta push-pull and the hello of a link begin with their length. */
+/** The size of the length prefix with which a delta push-pull and the hello of a link begin. */
 const LENGTH_BYTES = 4;
 
-/** PacketCodec.skipStructs() (kernels/contract.ts). */
+/** The TypeScript implementation of PacketCodec.skipStructs() (kernels/contract.ts). */
 export function skipStructs(source: Uint8Array, count: number, bytesMax: number): number {
   const reader = new MsgpackReader();
   let at = 0;
@@ -59,7 +59,7 @@ export class BodyScan {
   #rawLength = 0;
   #valueLimit: number;
 
-  /** `at` is the offset after the type byte. `skip` is that of the codec kernel. */
+  /** `at` is the offset after the type byte. `skip` can be the codec kernel's skipStructs(). */
   constructor(type: number, at: number, limits: StreamLimits, skip = skipStructs) {
     this.#skipStructs = skip;
     this.#limits = limits;
@@ -112,7 +112,10 @@ export class BodyScan {
     }
   }
 
-  /** Leaves an incomplete or invalid node state to #skipValue(). Returns false when the list is too long. */
+  /**
+   * Skips the complete node states. It leaves an incomplete or invalid node state to #skipValue(). Returns false when
+   * the list is too long.
+   */
   #skipWholeNodes(bytes: Uint8Array, end: number): boolean {
     const skipped = this.#skipStructs(bytes.subarray(this.#pos, end), this.#nodesLeft, this.#valueLimit);
     this.#nodesLeft -= Math.floor(skipped / 2 ** 32);

@@ -63,9 +63,12 @@ export function codersOf(codec: Required<Coders>): Coders {
  * two or three without. A turn should not be longer.
  */
 export const LARGE_BYTES = 128 * 1024;
-/** A compress message of more than this share of a limit almost certainly exceeds it, so it is not tried. */
+/**
+ * A compress message that is larger than this share of a size limit almost certainly exceeds the limit once
+ * decompressed, so decompression is not attempted.
+ */
 const LZW_SHARE = 1 / 4;
-/** LZW makes lists of members about eight times shorter. */
+/** The initial output capacity per compressed byte. LZW makes lists of members about eight times shorter. */
 const CAPACITY_PER_BYTE = 16;
 const CAPACITY_BYTES_MIN = 4096;
 const scratch = new Uint8Array(4 * CAPACITY_BYTES_MIN);
@@ -142,12 +145,12 @@ function inflated(job: OpenJob, plain: Uint8Array | number, coders: Coders): Ope
 /** Checks a message that is complete, because an outer layer said how long it is. */
 function completed({ acceptor, isCompressed, limits }: OpenJob, bytes: Uint8Array, coders: Coders): OpenOutcome {
   const type = bytes[0] as number;
-  // A delta push-pull is never compressed, because its rows are packed already. 69 KB of LZW could hold five
-  // million rows.
+  // Refuse a compressed delta push-pull. It is never sent compressed, because its rows are packed already, and 69 KB of
+  // LZW could expand to five million rows.
   if (!isStreamType(type, acceptor) || (isCompressed && type === MESSAGE.sync)) return unknownType(type);
   const end = new BodyScan(type, 1, limits, coders.skipStructs).advance(bytes, bytes.length);
   if (end <= 0) return { code: end === 0 ? REJECT.truncated : -end, text: BODY_TEXT, answered: false };
-  // Whatever follows the message must not stay in memory with it.
+  // Copy the message when most of the buffer is other data, so that it does not keep that data in memory.
   return { message: 2 * end < bytes.length ? bytes.slice(0, end) : bytes.subarray(0, end) };
 }
 

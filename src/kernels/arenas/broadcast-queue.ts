@@ -63,7 +63,7 @@ const SIZE_NAMES = [
   'inItemCapacity',
 ] as const satisfies readonly (keyof Sizes)[];
 
-/** Keeps every offset and every `length + 2` sum far inside 31 bits. */
+/** The upper bound of each size. It keeps every offset and every `length + 2` sum well within 31 bits. */
 const SIZE_MAX = 1 << 28;
 
 /** Makes an empty queue. Throws ERR_ARGUMENT_INVALID for sizes that cannot work. */
@@ -188,7 +188,7 @@ export function indexShift(buckets: number): number {
 }
 
 function indexBucketsFor(capacity: number): number {
-  // `**` would give a double, and V8 would box every offset that is calculated from it.
+  // Use a shift, because `**` would give a double, and V8 would box every offset that is calculated from it.
   return (1 << (32 - Math.clz32(2 * capacity - 1))) >>> 0;
 }
 

@@ -3,7 +3,7 @@ import type { Arena } from '../contract.ts';
 import { align8, DELTA, DELTA_COLUMNS, DELTA_ENTRY, DELTA_ROW_BYTES_MAX, HEADER, KERNEL_ID } from '../layout.ts';
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
-/** Capacities of a delta. */
+/** The capacities of a Delta kernel. */
 export interface DeltaArenaOptions {
   /** Maximum number of rows per encode(). */
   readonly capacity: number;
@@ -89,7 +89,7 @@ export function deltaSections(arena: Arena): DeltaSections {
 }
 
 /**
- * Makes an arena for more rows per call. Only the other sizes are kept, because a delta has no content
+ * Makes an arena for more rows per call. It keeps the other sizes but copies no data, because a delta has no content
  * between calls.
  */
 export function grownDeltaArena(old: Arena, options: { readonly capacity: number }): Arena {

@@ -33,7 +33,7 @@ export interface DigestSections {
 }
 
 const ROWS_MAX = 1 << 21;
-/** Below 2^21, doubles calculate positions in a sketch exactly. */
+/** The maximum number of cells. Below 2^21, positions in a sketch can be calculated exactly with doubles. */
 const CELLS_MAX = 1 << 20;
 const LOOKUP_BYTES = 8;
 
@@ -116,8 +116,8 @@ export function digestSections(arena: Arena): DigestSections {
 }
 
 /**
- * Makes an arena for larger tables. Only the other sizes are kept, because a digest has no content between
- * calls.
+ * Makes an arena for larger tables. It keeps the other sizes but copies no data, because a digest has no content
+ * between calls.
  */
 export function grownDigestArena(old: Arena, options: { readonly capacity: number }): Arena {
   const { capacity, cellCapacity, rangeCapacity, nameCapacity } = digestSections(old);

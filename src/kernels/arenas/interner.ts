@@ -16,9 +16,9 @@ export interface InternerArenaOptions {
 }
 
 export interface GrownInternerArenaOptions {
-  /** Default: unchanged. */
+  /** The new maximum number of strings. Default: unchanged. */
   readonly capacity?: number;
-  /** Default: unchanged. */
+  /** The new heap size, bytes. Default: unchanged. */
   readonly heapBytes?: number;
   readonly shared?: boolean;
 }
@@ -34,8 +34,8 @@ export interface InternerSections {
 }
 
 /**
- * The sizes of blocks. A free block serves only its own size, so there are few sizes. The longest name and
- * the longest profile fit into 560 bytes. Each size is a multiple of 16.
+ * The sizes of blocks. A freed block can be reused only for the same size, which is why there are few sizes. The
+ * longest name and the longest profile fit into 560 bytes. Each size is a multiple of 16.
  */
 export const BLOCK_SIZES = [16, 32, 64, 128, 256, 560, BLOCK_BYTES_MAX] as const;
 
@@ -155,7 +155,7 @@ export function grownInternerArena(old: Arena, options: GrownInternerArenaOption
   let top = 0;
   for (let id = 1; id <= idTop; id++) {
     const entry = (to.entriesOffset + (id - 1) * INTERNER_ENTRY.stride) >>> 2;
-    if (u32[entry + INTERNER_ENTRY.refs / 4] === 0) continue; // free: here `next` links the free ids
+    if (u32[entry + INTERNER_ENTRY.refs / 4] === 0) continue; // Skip free entries: in them, `next` links the free ids.
     if (hasHoles) {
       const length = u32[entry + INTERNER_ENTRY.length / 4] as number;
       const start = from.heapOffset + (u32[entry + INTERNER_ENTRY.offset / 4] as number);

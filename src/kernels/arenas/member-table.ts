@@ -28,7 +28,7 @@ export interface MemberTableArenaOptions {
   readonly shared?: boolean;
 }
 
-/** Every field has its old value as default. */
+/** The sizes of a grown table. Every field defaults to its old value. */
 export interface GrownMemberTableArenaOptions {
   readonly capacity?: number;
   readonly nameCapacity?: number;
@@ -51,7 +51,7 @@ export interface MemberTableSections {
   readonly end: number;
 }
 
-/** Up to this many rows random positions are exact (util/prng.ts). */
+/** The maximum number of rows. Up to this number, the PRNG draws random positions exactly (util/prng.ts). */
 const CAPACITY_MAX = 1 << 21;
 const LENGTH_MAX = 1 << 24;
 
@@ -154,8 +154,8 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
 }
 
 /**
- * Signals to readers on other threads that the table and its interners have moved to other arenas, and that their
- * copies no longer change. `before` and `after` are views of the old and the new arena of the table.
+ * Signals to readers on other threads that the table and its interners have moved to other arenas, and that the old
+ * arenas no longer change. `before` and `after` are views of the old and the new arena of the table.
  */
 export function bumpArenaEpoch(before: Uint32Array, after: Uint32Array): void {
   Atomics.store(after, HEADER.arenaEpoch / 4, Atomics.add(before, HEADER.arenaEpoch / 4, 1) + 1);

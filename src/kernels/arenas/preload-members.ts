@@ -128,12 +128,12 @@ function install({ table, names, rows, order, slotOf, digests }: Installation, s
   u32[TABLE.rowTop >>> 2] = count;
   u32[TABLE.aliveCount >>> 2] = count;
   u32[TABLE.selfSlot >>> 2] = slot + 1;
-  // Start at the end of the probe list: there it is shuffled, so each node probes in its own order.
+  // Start at the end of the probe list, which triggers a shuffle, so that each node probes in its own order.
   u32[TABLE.probeIndex >>> 2] = count;
   u32[HEADER.changeCount >>> 2] = (u32[HEADER.changeCount >>> 2] as number) + count;
 }
 
-/** Each table that refers to a string counts as a reference. */
+/** Adjusts a string's reference count by `more`. Each table that refers to the string counts as one reference. */
 function addReferences({ u32 }: Interner, id: number, more: number): void {
   const at = internerEntry(u32, id) + (INTERNER_ENTRY.refs >>> 2);
   u32[at] = (u32[at] as number) + more;

@@ -1,7 +1,7 @@
 import { START_BIT, START_BYTES } from '../../wire/constants.ts';
 import { PROFILE } from '../contract.ts';
 
-/** Reads the parts of a profile (PROFILE) that have no fixed offset. It lies at [at, at + length) of `u8`. */
+/** Reads the parts of a profile (PROFILE) that have no fixed offset. The profile lies at [at, at + length) of `u8`. */
 
 /** True when the profile ends with a field for the process start time, even if that time is unknown. */
 export function hasStartField(u8: Uint8Array, at: number): boolean {

@@ -6,9 +6,9 @@ import type { MemberTable } from '../contract.ts';
 import { ROW, TABLE } from '../layout.ts';
 
 /**
- * Order of the members for the slices, calculated from the position on the ring. The highest bits are the
- * slice, and the lowest member of a slice leads it. It is independent of the order on the ring, so a ring
- * probe usually takes updates to another slice.
+ * A member's rank for the slices, calculated from its position on the ring. The highest bits are the slice, and the
+ * member with the lowest rank in a slice leads it. The rank is independent of the order on the ring, so a ring probe
+ * usually takes updates to another slice.
  */
 export function sliceRank(position: number): number {
   return mixBits(position ^ 0x9e3779b9);

@@ -7,16 +7,16 @@ import { BLOCK_BYTES_MAX, HEADER, QUEUE, QUEUE_ENTRY } from '../layout.ts';
 export const PART_OVERHEAD = 2;
 const STATE_QUEUED = 1;
 export const STATE_TAKEN = 2;
-/** Queued, but its lane is not sorted yet. */
+/** The state of an entry that is queued, but not yet sorted into its lane. */
 const STATE_FRESH = 3;
-/** This many unsorted entries are sorted in at once. */
+/** The number of unsorted entries that are merged into the sorted part in one step. */
 const UNSORTED_MAX = COMPOUND_PARTS_MAX;
 
 const ENTRY_WORDS = QUEUE_ENTRY.stride >> 2;
 const LENGTH = QUEUE_ENTRY.length >> 2;
 const TRANSMITS = QUEUE_ENTRY.transmits >> 2;
 const ID = QUEUE_ENTRY.id >> 2;
-/** One word contains prefix, lane and state. */
+/** The index of the word of an entry that contains its prefix, lane and state. */
 const FACTS = QUEUE_ENTRY.prefix >> 2;
 const LANE_SHIFT = 16;
 const STATE_SHIFT = 24;
@@ -58,8 +58,8 @@ export class BroadcastLane {
   readonly #part = new Uint32Array(UNSORTED_MAX);
 
   /**
-   * For each entry in the current packet: its position in the lane. For those that stay in the queue: their
-   * new position.
+   * For each entry in the current packet: its position in the lane. The next array has the new positions of the entries
+   * that stay in the queue.
    */
   readonly #positions = new Uint32Array(COMPOUND_PARTS_MAX);
   readonly #movers = new Uint32Array(COMPOUND_PARTS_MAX);
@@ -88,7 +88,7 @@ export class BroadcastLane {
     return this.#u32[this.#countWord] as number;
   }
 
-  /** Adds an entry behind the sorted part. */
+  /** Adds an entry after the sorted part. */
   insert(entry: number): void {
     const u32 = this.#u32;
     if (u32[this.#listedWord] === this.#order.length) this.sort();
@@ -99,7 +99,7 @@ export class BroadcastLane {
     u32[this.#countWord] = this.count + 1;
   }
 
-  /** An entry of this lane is freed. Its place in the list is dropped by the next sort(). */
+  /** Notes that an entry of this lane was freed. Its place in the list is dropped by the next sort(). */
   remove(): void {
     this.#u32[this.#countWord] = this.count - 1;
   }
@@ -143,7 +143,7 @@ export class BroadcastLane {
     for (let position = sorted; position < listed; position++) {
       const entry = order[position] as number;
       if (!this.#isIn(entry, STATE_FRESH)) continue;
-      // So the entry is taken only once, even if it is listed twice.
+      // Change the state, so that the entry is taken only once, even if it is listed twice.
       this.#setState(entry, STATE_QUEUED);
       order[kept++] = entry;
     }
@@ -207,9 +207,9 @@ export class BroadcastLane {
   }
 
   /**
-   * Counts one transmission for the chosen entries and moves them back in the order. Entries that reach the
-   * limit leave the lane and keep the state "taken". The old and the new positions are both sorted, because
-   * every transmit count rises by one. So one pass is enough, and the entries between them move in blocks.
+   * Counts one transmission for the chosen entries and moves them towards the end of the order. Entries that reach the
+   * limit leave the lane and keep the state "taken". The old and the new positions are both sorted, because every
+   * transmit count rises by one. So one pass is enough, and the entries between them move in blocks.
    */
   countTransmissions(transmitLimit: number): void {
     const taken = this.#takenCount;
@@ -318,7 +318,7 @@ export class BroadcastLane {
     const part = this.#part;
     for (let i = 0; i < size; i++) part[i] = order[start + i] as number;
     this.#sortPart(size);
-    // From the last to the first, so that every entry moves only once.
+    // Merge from the last entry to the first, so that every entry moves only once.
     let end = start;
     let write = start + size;
     for (let i = size - 1; i >= 0; i--) {

@@ -28,7 +28,7 @@ const OFFSET = QUEUE_ENTRY.offset >> 2;
 const LENGTH = QUEUE_ENTRY.length >> 2;
 const ID = QUEUE_ENTRY.id >> 2;
 const TOKEN = QUEUE_ENTRY.token >> 2;
-/** One word contains prefix, lane and state. */
+/** The index of the word of an entry that contains its prefix, lane and state. */
 const FACTS = QUEUE_ENTRY.prefix >> 2;
 const NEXT = QUEUE_ENTRY.next >> 2;
 const LANE_SHIFT = 16;
@@ -463,7 +463,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
   }
 }
 
-/** The twin reads the rows of its own backend. */
+/** Returns the table as a JsMemberTable, because the twin can read only the rows of its own backend. */
 function jsTable(table: MemberTable): JsMemberTable {
   if (table instanceof JsMemberTable) return table;
   throw new HearsayError('ERR_ARGUMENT_INVALID', `table: expected one of the backend "js", got "${table.backend}"`);

@@ -8,7 +8,7 @@ import { writeAccusation, writeAlive } from './node-state.ts';
 /** An upper bound of the bytes that the keys and numbers of a message need. */
 const UPDATE_FIXED_BYTES = 128;
 
-/** JsMemberTable.encodeUpdate(). */
+/** The implementation of JsMemberTable.encodeUpdate(). */
 export function encodeChange(
   rows: MemberRows,
   { names, profiles }: Readonly<Record<'names' | 'profiles', JsInterner>>,

@@ -14,13 +14,13 @@ import { CODEC, DELTA_COLUMN as COLUMN, DELTA_COLUMNS, DELTA_ENTRY, DELTA_FLAG a
 import type { Hash64 } from './hash64.ts';
 
 const VSN_BYTES = 6;
-/** Layers and versions, the first bytes of a profile. */
+/** The length of a profile's first bytes, which hold the layers and the versions. */
 const ABILITY_BYTES = PROFILE.port;
 const CHECKSUM_BYTES = 4;
 
 /**
- * Reads a block of delta into records (docs/internals/wire.md §9); JsDelta writes such blocks. It trusts
- * nothing: every offset and length is checked before use, and a block is accepted as a whole or not at all.
+ * Reads a block of rows from a delta push-pull into records (docs/internals/wire.md §9); JsDelta writes such blocks. It
+ * trusts nothing: every offset and length is checked before use, and a block is accepted as a whole or not at all.
  */
 export class DeltaReader {
   readonly #dictionary: Uint32Array;
@@ -169,7 +169,7 @@ export class DeltaReader {
       this.#meta = this.#stringAt;
       this.#metaLength = this.#stringLength;
     }
-    // The first alive row has no row before it to repeat.
+    // The first alive row cannot repeat the layers and versions of a previous row, because there is none.
     if (this.#abilities === 0) this.#fail(REJECT.fieldInvalid);
     if (this.#failed !== 0) return;
     u8[record + RECORD.port] = this.#port & 255;
@@ -288,7 +288,7 @@ export class DeltaReader {
     return 0;
   }
 
-  /** Keeps only the first failure. */
+  /** Records a failure. Only the first one is kept. */
   #fail(code: number): void {
     if (this.#failed === 0) this.#failed = code;
   }

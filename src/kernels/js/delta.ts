@@ -20,7 +20,7 @@ import { murmur3 } from './interner.ts';
 import { JsMemberTable } from './member-table.ts';
 import { sameBytes } from './profile-draft.ts';
 
-/** Layers and versions, the first bytes of a profile. */
+/** The length of a profile's first bytes, which hold the layers and the versions. */
 const ABILITY_BYTES = PROFILE.port;
 /**
  * How many buckets the search for a string looks at. If it is not found there, the string is written again:
@@ -172,8 +172,8 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
   }
 
   /**
-   * Writes a name: the number of bytes that it shares with the previous name, the number of other bytes, and
-   * these.
+   * Writes a name: the number of bytes that it shares with the previous name, the number of remaining bytes, and those
+   * bytes.
    */
   #putName(bytes: Uint8Array, at: number, length: number): void {
     const most = Math.min(length, this.#nameLength);

@@ -8,7 +8,7 @@ import { DIGEST, DIGEST_CELL, DIGEST_ITEM, HEADER, ROW, TABLE } from '../layout.
 import { Hash64 } from './hash64.ts';
 import { JsMemberTable } from './member-table.ts';
 
-/** Replaces the profile of a suspect row, which is not compared. */
+/** The constant that is hashed in place of a suspect row's profile, because that profile is not compared. */
 const SUSPECT_LOW = 0x7f4a7c15;
 const SUSPECT_HIGH = 0x9e3779b9;
 const GOLDEN = 0x9e3779b1;
@@ -217,9 +217,9 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
   }
 
   /**
-   * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell.
-   * Returns the check value of the item. Four cells and not three, because two items in exactly the same
-   * cells cannot be separated. In small sketches this is the usual reason for failure.
+   * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell. Returns the
+   * check value of the item. There are four cells and not three, to make it rarer that two items have exactly the same
+   * cells, and so cannot be separated. In small sketches this is the usual reason for failure.
    */
   #place(state: number, name: number, quarter: number): number {
     const hash = this.#hash;

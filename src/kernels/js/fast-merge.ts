@@ -1,4 +1,4 @@
-// Which datagrams the member table merges without the engine (protocol §24.12).
+// Decides which datagrams the member table merges without the engine (protocol §24.12).
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { FAST_PATH, type PacketCodec, PROFILE } from '../contract.ts';
@@ -60,7 +60,8 @@ export function isCommonUpdate(
   const incarnation = codec.u32[(at + RECORD.number) >>> 2] as number;
   if (status === STATUS.suspect || claim === STATUS.suspect) return false;
   if (claim === STATUS.alive) {
-    // Another address may be a conflict, and the same incarnation a dispute.
+    // Leave two cases to the engine: another address may be a name conflict, and the same incarnation may be a dispute
+    // about metadata.
     if (status === STATUS.alive && incarnation === known) return false;
     return isRecordAt(codec, at, 0, profiles, rows.word(row + ROW.profileId));
   }

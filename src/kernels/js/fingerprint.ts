@@ -1,6 +1,8 @@
 import { Hash64 } from './hash64.ts';
 
-/** The words that a fingerprint is the hash of. Hashes and numbers have two, the low one first. */
+/**
+ * The layout of the words that are hashed to form a fingerprint. Hashes and numbers take two words, the low one first.
+ */
 const PART = { key: 0, writer: 2, sequence: 4, time: 6, counter: 8, kind: 9, value: 10, words: 12 } as const;
 
 /** A hash of 64 bits. */
@@ -9,7 +11,7 @@ export interface Halves {
   readonly high: number;
 }
 
-/** The number of up to 53 bits in two words. */
+/** Reads a number of up to 53 bits from two words. */
 export function numberAt(words: Int32Array, at: number): number {
   return ((words[at] as number) >>> 0) + (words[at + 1] as number) * 4294967296;
 }

@@ -159,8 +159,8 @@ export class JsInterner implements Interner {
   retain(id: number): void {
     if (!this.#isUsed(id)) return;
     const refs = this.#entries + (id - 1) * STRIDE + REFS;
-    // A counter at its maximum stays there. This string is never freed, which wastes memory; but its id is
-    // never reused too early.
+    // A reference count that reaches its maximum stays there. The string is then never freed, which wastes memory; but
+    // its id is never reused too early.
     if (this.#u32[refs] !== 0xffffffff) this.#u32[refs] = (this.#u32[refs] as number) + 1;
   }
 
@@ -218,7 +218,7 @@ export class JsInterner implements Interner {
     for (let i = 0; i < 4; i++) if (u32[HASH_KEY + i] !== key[i]) isSame = false;
     if (isSame) return;
     for (let i = 0; i < 4; i++) u32[HASH_KEY + i] = key[i] as number;
-    // After 2^32 keys the numbers start again. By then all hashes of the first keys have been replaced.
+    // After 2^32 keys the epoch wraps around. By then all hashes of the first keys have been replaced.
     u32[HASH_EPOCH] = epoch === 0xffffffff ? 1 : epoch + 1;
   }
 

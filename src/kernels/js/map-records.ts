@@ -67,7 +67,7 @@ class JsMapRecords implements MapRecords {
   }
 }
 
-/** Reads a length and skips so many bytes. Writes their offset and their number. */
+/** Reads a length and skips that many bytes. Writes their offset and their length to `out`. */
 function span(input: ByteReader, max: number, out: Int32Array, at: number): void {
   const length = input.varint(max);
   out[at] = input.at;

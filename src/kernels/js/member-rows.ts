@@ -41,10 +41,7 @@ export class MemberRows {
     this.#slotOf = this.sections.slotOfOffset >>> 2;
   }
 
-  /**
-   * Makes the sequence lock odd. Returns false when it was odd already; then the earlier caller has to end
-   * it.
-   */
+  /** Makes the sequence lock odd. Returns false when it was odd already; then the outer caller has to end the write. */
   begin(): boolean {
     if ((Atomics.load(this.u32, SEQ) & 1) !== 0) return false;
     Atomics.add(this.u32, SEQ, 1);
@@ -124,7 +121,7 @@ export class MemberRows {
     return slot;
   }
 
-  /** The row gets another member, or another process of its member. */
+  /** Increments a row's generation, because the row gets another member, or a new process of its member. */
   nextGeneration(slot: number): void {
     const at = this.at(slot) + ROW.generation;
     const generation = (((this.u8[at + 1] as number) << 8) | (this.u8[at] as number)) + 1;
@@ -171,7 +168,7 @@ export class MemberRows {
     this.f64[(at + ROW.statusSinceMs) >>> 3] = this.nowMs;
   }
 
-  /** Takes a row out of the digests before it changes, and puts it back afterwards. */
+  /** Removes a row from the digests (`sign` -1) before it changes, or adds it back (`sign` 1) afterwards. */
   tally(slot: number, sign: 1 | -1): void {
     const at = this.at(slot);
     if ((this.u8[at + ROW.status] as number) > STATUS.suspect) return;

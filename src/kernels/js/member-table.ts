@@ -174,7 +174,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if (!rows.isUsed(slot) || rows.word(TABLE.selfSlot) === slot + 1) return 0;
     const incarnation = rows.u32[(rows.at(slot) + ROW.incarnation) >>> 2] as number;
     const began = rows.begin();
-    // No rebroadcast: the member itself sends this to every peer that it contacts.
+    // Do not rebroadcast: the member itself sends its flags to every peer that it contacts.
     const changed = this.#updateExt(slot, ext >>> 0, incarnation, NO_RECORD, 0);
     rows.end(began);
     return changed ? 1 : 0;
@@ -211,8 +211,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Applies one record. Returns NEED.none when it is done. Else returns what is missing, and nothing has
-   * changed.
+   * Applies one record. Returns NEED.none when it is done. Otherwise it returns the resource that has run out, and
+   * changes nothing.
    */
   #apply(nowMs: number, codec: PacketCodec, index: number, flags: number): number {
     const rows = this.#rows;
@@ -387,9 +387,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the start if
-   * we do not know them yet (we may have heard of the member through one that does not pass them on). A change of only
-   * the layers or the start is not passed on as an update. Returns NEED.none, or what is missing.
+   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the start time
+   * if we do not know them yet (we may have heard of the member through one that does not pass them on). A change of
+   * only the layers or the start is not passed on as an update. Returns NEED.none, or the resource that has run out.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -420,7 +420,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Gives a row the profile of the draft. Returns NEED.none, or what is missing; then nothing has changed.
+   * Gives a row the profile of the draft. Returns NEED.none, or the resource that has run out; then nothing has
+   * changed.
    */
   #setProfile(profileWord: number): number {
     const { u32 } = this.#rows;
@@ -540,8 +541,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
     // Under overload all members announce pauses. Only their ring neighbours need the pause level, and heartbeats bring
-    // it to them, so it is not gossiped. A member of another profile announces no level. A level about it is forged,
-    // and must be gossiped so that the member can refute it.
+    // it to them, so it is not gossiped. A member of another profile announces no level. So a level that is claimed for
+    // such a member is forged, and must be gossiped so that the member can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);

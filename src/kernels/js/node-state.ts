@@ -152,7 +152,7 @@ function writeMember(
   to = writeBytes(out, to, KEY_INCARNATION, 0, KEY_INCARNATION.length);
   to = writeUnsigned(out, to, incarnation);
   to = writeBytes(out, to, KEY_META, 0, KEY_META.length);
-  // Without metadata write nil. Older releases of memberlist expect that; current ones accept an empty string
+  // Write nil when there is no metadata. Older releases of memberlist expect that; current ones accept an empty string
   // too.
   if (metaLength === 0) out[to++] = 0xc0;
   else to = writeRaw(out, to, source, profile + PROFILE.ip + ipLength, metaLength);

@@ -61,7 +61,8 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
       if (code !== REJECT.none) {
         this.takeBack(firstRecord, firstScratch);
         this.skippedParts = firstSkipped;
-        // Earlier datagrams have used the space that this one needs. The next call has all of it.
+        // Earlier datagrams have used the space that this one needs. Leave it for the next call, which has all the
+        // space.
         if (code === REJECT.oversized && (firstRecord > 0 || firstScratch > this.scratchOffset)) break;
       }
       u32[(at + PACKET.result) >>> 2] = -code;
@@ -139,7 +140,7 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     decoder.scratchTop = firstScratch;
   }
 
-  /** Reads one datagram: its outermost layer, then its messages. */
+  /** Reads one datagram: its outermost wrapping, then its messages. */
   private open(offset: number, length: number): number {
     const { inboxOffset, inboxBytes } = this;
     if (length === 0) return REJECT.empty;

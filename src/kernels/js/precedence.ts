@@ -33,7 +33,10 @@ export const UPDATE_FLAG = {
   leaving: 4,
   /** The update is our own start or metadata update (§9.2 step 9). */
   bootstrap: 8,
-  /** A member of memberlist is dead or left, and takes a new address at any incarnation (§9.2 step 5). */
+  /**
+   * The update is about a dead or left memberlist member, which may take a new address at any incarnation (§9.2 step
+   * 5).
+   */
   addressUpdate: 16,
   /** The member runs hearsay. */
   extended: 32,
@@ -58,9 +61,9 @@ export function isStaleUpdate(knownIncarnation: number, newIncarnation: number):
 }
 
 /**
- * Decides about the update that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
- * knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Dead and left arrive as the same type of message, and
- * its sender determines which status it means.
+ * Decides what to do with an update that reports a member as (newStatus, newIncarnation), when we know it as
+ * (knownStatus, knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Dead and left arrive as the same type of
+ * message, and its sender determines which status it means.
  */
 export function supersedes(
   knownStatus: number,
@@ -140,8 +143,8 @@ export function extContradicts(ownExt: number, claimedExt: number): boolean {
 }
 
 /**
- * The same for layers. They never change during one process of a member, so different ones come from a previous
- * process.
+ * Like extContradicts(), for layers. They never change during one process of a member, so different ones come from a
+ * previous process.
  */
 export function layersContradict(ownExt: number, ownLayers: number, claimedLayers: number): boolean {
   return ownExt !== 0 && claimedLayers !== 0 && claimedLayers !== ownLayers;

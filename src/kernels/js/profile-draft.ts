@@ -20,9 +20,9 @@ export class ProfileDraft {
   }
 
   /**
-   * Reads the profile from the record at `at`. The lengths have been checked. Missing version bytes count as
-   * zeros. Layers count only together with capability flags. A record without them comes from a member, or
-   * through a member, that does not know layers.
+   * Reads the profile from the record at `at`. The lengths have been checked. Missing version bytes count as zeros.
+   * Layers count only together with capability flags. A record without the flags was sent or forwarded by a member that
+   * does not support layers.
    */
   compose(codec: PacketCodec, at: number, defaultPort: number): void {
     const u8 = codec.u8;
@@ -47,7 +47,7 @@ export class ProfileDraft {
     this.#setDetails(layersIn(codec, at), startIn(codec, at));
   }
 
-  /** Makes a copy of a known profile with other layers and another start. */
+  /** Makes a copy of a known profile with other layers and another start time. */
   composeFrom(profileId: number, layers: number, startMs: number): void {
     const { u8 } = this.#profiles;
     const from = this.#profiles.offsetOf(profileId);
@@ -69,7 +69,7 @@ export class ProfileDraft {
       bytes[i] = rest % 256;
   }
 
-  /** The start in the draft; 0 when it has none. */
+  /** The process start time in the draft; 0 when it has none. */
   get startMs(): number {
     return startOf(this.#bytes, 0, this.#length);
   }
@@ -102,7 +102,7 @@ export class ProfileDraft {
 
   /**
    * Keeps the details that a forwarding member has left out: memberlist passes on no layers (`hasExt` is false), and
-   * older releases of hearsay pass on no start.
+   * older releases of hearsay pass on no start time.
    */
   keepDetails(profileId: number, hasExt: boolean): void {
     const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;
@@ -185,7 +185,7 @@ export function layersIn({ u32 }: PacketCodec, at: number): number {
   return u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number);
 }
 
-/** The start in the record at `at`; 0 when it has none that counts. */
+/** The process start time in the record at `at`; 0 when it has no valid one. */
 export function startIn(codec: PacketCodec, at: number): number {
   const { u8, u32 } = codec;
   const offset = u32[(at + RECORD.fromOffset) >>> 2] as number;
@@ -193,7 +193,7 @@ export function startIn(codec: PacketCodec, at: number): number {
   return isThere && (layersIn(codec, at) & START_BIT) !== 0 ? readStart(u8, offset) : 0;
 }
 
-/** The start in a profile; 0 when it is unknown. */
+/** The process start time in a profile; 0 when it is unknown. */
 export function knownStart(profiles: JsInterner, profileId: number): number {
   return startOf(profiles.u8, profiles.offsetOf(profileId), profiles.lengthOf(profileId));
 }

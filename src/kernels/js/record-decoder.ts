@@ -70,8 +70,8 @@ ORDER[MESSAGE.nack] = [FIELD.seqNo];
 
 const KINDS = MESSAGE.nack + 1;
 /**
- * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the capability flags. Only the
- * two kinds that describe a member have layers and a start.
+ * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the capability flags. Only the two kinds
+ * that describe a member have layers and a start time.
  */
 const FIELDS_OF = new Uint32Array(KINDS);
 for (let kind = 0; kind < KINDS; kind++) {
@@ -351,7 +351,7 @@ export class RecordDecoder {
     if (this.takeBytes()) this.setSpan(span, this.spanOffset, this.reader.length);
   }
 
-  /** The usual form of names, addresses and short metadata. Faster than the reader. */
+  /** Reads the usual form of names, addresses and short metadata. It is faster than the generic reader. */
   private takeShortRaw(span: number): boolean {
     const { reader } = this;
     const at = reader.pos;
@@ -363,7 +363,10 @@ export class RecordDecoder {
     return true;
   }
 
-  /** Reads an integer in any form. The two usual ones, up to 127 and with 16 bits, do not need the reader. */
+  /**
+   * Reads an integer in any form. The two usual forms, fixint (up to 127) and uint16, are decoded without the generic
+   * reader.
+   */
   private readUint(max: number): number {
     const { reader, u8 } = this;
     const at = reader.pos;
@@ -393,8 +396,8 @@ export class RecordDecoder {
     if (!this.takeBytes()) return;
     const { length } = this.reader;
     this.u32[(record + RECORD.sourceIpOffset) >>> 2] = length === 0 ? 0 : this.spanOffset;
-    // The length field has one byte. No valid address has 255 bytes, so check() refuses everything that is
-    // cut here.
+    // The length field has one byte. No valid address has 255 bytes, so check() refuses every length that is clamped
+    // here.
     this.u8[record + RECORD.sourceIpLength] = Math.min(length, 255);
   }
 

@@ -14,7 +14,7 @@ export interface CopyAt {
   readonly at: number;
 }
 
-/** The index of the copy behind the one at `at`. */
+/** The index of the copy that follows the one at `at`. */
 export function nextCopy(words: Int32Array, at: number): number {
   const nameWords = ((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2;
   return at + ROW_COPY.words + nameWords + (((words[at + ROW_COPY.profileBytes] as number) + 3) >> 2);
@@ -42,7 +42,7 @@ class Strings {
     return this.field(id, INTERNER_ENTRY.length) & LENGTH_BITS;
   }
 
-  /** Returns the index behind the copy. */
+  /** Copies a string. Returns the index after the copy. */
   copy(id: number, out: Int32Array, at: number): number {
     const from = this.#heap + (this.field(id, INTERNER_ENTRY.offset) >> 2);
     const count = (this.length(id) + 3) >> 2;
@@ -85,7 +85,7 @@ export class RowCopier {
     return words;
   }
 
-  /** Copies rows into `out`, which has space for them. Returns the index behind the copies. */
+  /** Copies rows into `out`, which has space for them. Returns the index after the copies. */
   copy(type: number, slots: ArrayLike<number>, out: Int32Array, start: number): number {
     const { table } = this;
     const [names, profiles] = [this.#names, this.#profiles];

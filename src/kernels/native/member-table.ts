@@ -61,7 +61,7 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     return this.handle.accuse(nowMs, slot, kind, incarnation, evidence);
   }
 
-  /** The twin finds a name in half the time of a call into C++. */
+  /** Uses the TypeScript twin, which finds a name in half the time of a call into C++. */
   find(name: Uint8Array): number {
     return this.slotOf(this.names.lookup(name));
   }

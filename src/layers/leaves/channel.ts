@@ -63,7 +63,7 @@ export class LeafChannel {
   readonly #outgoing = new Map<number, Outgoing>();
   #incoming: Map<number, Incoming> | undefined;
   #lastNumber = 0;
-  /** All frames up to the number `#arrived` have arrived. The next field holds the later ones that have arrived too. */
+  /** All frames up to the number `#arrived` have arrived. `#ahead` holds the later ones that have arrived too. */
   #arrived = 0;
   #ahead: Set<number> | undefined;
   /** When tick() is due. */

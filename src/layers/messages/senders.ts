@@ -2,9 +2,9 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import type { Envelope } from './envelope.ts';
 import { EnvelopeIds } from './envelope-ids.ts';
 
-/** Envelopes that were sent longer ago are refused, ms. */
+/** The maximum age of an envelope, ms. Older envelopes are refused. */
 export const ENVELOPE_AGE_MAX_MS = 60_000;
-/** If an envelope seems to come from the future by more than this, we ask the sender for its clock, ms. */
+/** If an envelope's time is more than this many ms in the future, we ask the sender for its clock again. */
 const AHEAD_MAX_MS = 1000;
 /** How long an envelope waits for the clock of its sender, ms. */
 export const HELD_MS = 10_000;
@@ -12,7 +12,7 @@ export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
 /** The retransmission interval of the request for a sender's clock, ms. */
 const ASK_INTERVAL_MS = 200;
-/** Number of packets before the request is sent over a stream. */
+/** The number of attempts by packet before the request for the clock is sent over a stream. */
 const PACKETS = 3;
 /** Maximum number of senders whose clocks are remembered. A forgotten sender is asked again. */
 const SENDERS_MAX = 131_072;
@@ -45,7 +45,7 @@ export interface SendersPort {
   randomId(): number;
   /** Asks the sender of an envelope for its clock. */
   askClock(nowMs: number, arrival: Arrival, requestId: number, isReliable: boolean): void;
-  /** Delivers an envelope that was sent a moment ago. `isNew`: it has arrived for the first time. */
+  /** Delivers an envelope that is recent enough. `isNew` is true when it has arrived for the first time. */
   deliver(nowMs: number, arrival: Arrival, isNew: boolean): void;
   refuse(): void;
 }
@@ -81,7 +81,7 @@ export class Senders {
     else this.#hold(nowMs, sender ?? this.#add(from), { ...arrival, sinceMs: nowMs });
   }
 
-  /** A sender has answered the request for its clock. */
+  /** Handles a sender's answer to the request for its clock. */
   onClockAnswer(nowMs: number, { id, from, sentMs }: Envelope): void {
     const sender = this.#waiting.get(from);
     if (sender === undefined || sender.requestId !== id) return;
@@ -115,8 +115,8 @@ export class Senders {
     const sentMs = envelope.sentMs + sender.offsetMs;
     if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - ENVELOPE_AGE_MAX_MS, this.#ids.sinceMs))
       return false;
-    // No envelope arrives before it was sent. So the answer with the clock took longer than this envelope, or
-    // one of the clocks is slightly fast.
+    // An envelope cannot arrive before it was sent, so correct the offset. Either the answer with the clock took longer
+    // than this envelope, or one of the clocks is slightly fast.
     if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
     return true;
   }
@@ -145,7 +145,8 @@ export class Senders {
     this.#heldBytes += data.length;
     sender.held.push(held);
     if (sender.held.length > 1) {
-      // The earlier envelopes may be those of a process that has been replaced, and will never answer.
+      // Ask again when this envelope comes from another address or process. The earlier envelopes may be from a process
+      // that has been replaced and will never answer.
       if (sender.held.at(-2)?.by !== held.by) this.#ask(nowMs, sender);
       return;
     }

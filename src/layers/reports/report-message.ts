@@ -9,11 +9,11 @@ import { ByteWriter } from '../byte-writer.ts';
  *   answer    1 | id f64 | time f64 | three u32
  *   rumor     2 | id f64
  *
- * `time` is what the asker's clock said when it sent the request. The answer repeats it, so the round trip
- * is known also when the request was sent twice. A member gossips a rumor when it first receives it.
+ * `time` is what the asker's clock said when it sent the request. The answer repeats it, so the round trip is known
+ * even when the request was sent twice. A member gossips a rumor when it first receives it.
  *
- * The two sums over the living members are those of their ring positions, and of these hashed once more. An answer of
- * `ffffffff` means that the member has not heard the update.
+ * The two sums over the living members are the sum of their ring positions, and the sum of the hashes of these
+ * positions. An answer of `ffffffff` means that the member has not heard the update.
  */
 export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 
@@ -45,7 +45,7 @@ export interface ReportAnswer {
   readonly id: number;
   readonly sentMs: number;
   /**
-   * For `members`: the two sums of their names, and how long the list has not changed, in ms. Otherwise: how
+   * For `members`: the two sums over the members' names, and how long the list has not changed, in ms. Otherwise: how
    * long ago the update arrived, in ms.
    */
   readonly values: readonly [number, number, number];

@@ -24,7 +24,7 @@ export const RUMORS_KEPT = 64;
  * different updates.
  */
 const SAME_UPDATE_MS = 60_000;
-/** The digest in an answer may be this old. */
+/** The maximum age of the digest in an answer, ms. */
 const DIGEST_AGE_MS = 1000;
 /** Stands for "never", where a message reports how long ago an update arrived. */
 const NOT_HEARD = 0xffffffff;
@@ -48,7 +48,10 @@ export interface Agreement {
   readonly same: number;
   /** Members whose list differs, although the updates had enough time to reach them. */
   readonly differ: number;
-  /** Their names. When all members were asked, at most eight for each different list. */
+  /**
+   * The names of the members whose list differs. When all members were asked, at most eight are named for each
+   * different list.
+   */
   readonly behind: readonly string[];
   /** How long an update usually takes to reach all members, in ms. */
   readonly newsMs: number;
@@ -185,8 +188,8 @@ class Reports implements Layer {
         if (values[0] === NOT_HEARD) unaware.push(name);
         else heard.push({ name, atMs: atMs - values[0] });
       }
-      // Round trips are estimates. The member that the update is about, or that sent it, was the first to
-      // know.
+      // The times are only estimates, based on round trips. But no member can have known before the member that the
+      // update is about, or that sent it.
       const sentMs = heard.find(({ name }) => name === about)?.atMs ?? Number.NEGATIVE_INFINITY;
       for (const each of heard) each.atMs = Math.max(each.atMs, sentMs);
       heard.sort((a, b) => a.atMs - b.atMs || Number(b.name === about) - Number(a.name === about));

@@ -9,7 +9,7 @@ import { encodeTopicEvent, isFrame } from './frame.ts';
 
 /** Number of broadcast ids kept for deduplication, since a duplicate may arrive after the tree forgot it. */
 export const TOPIC_IDS_MAX = 16_384;
-/** Ten entries of a digest. The rest of an ack is left to the layers of programs. */
+/** The size of this layer's digest on an ack: ten entries. The rest of the ack is left to the layers of programs. */
 const DIGEST_BYTES = 100;
 
 /** Argument of the command `deliver`: a message that the layer `messages` has received. */

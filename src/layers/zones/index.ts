@@ -21,7 +21,7 @@ import { ZoneLink } from './zone-link.ts';
 
 /** Pause between two heartbeats to the same zone, ms. */
 export const HEARTBEAT_MS = 1000;
-/** A timer that is later than this says that our process was paused, ms. */
+/** A timer that is more than this many ms late indicates that our process was paused. */
 const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
 export const FORGET_MS = 3_600_000;
@@ -33,9 +33,9 @@ const ROUND_TRIP_MAX_MS = 60_000;
 /** The answer of the command `lines`. */
 export interface ZoneLinkStatus {
   readonly zone: string;
-  /** False when no relay of our zone can reach it. */
+  /** False when no relay of our zone can reach the other zone. */
   readonly isReachable: boolean;
-  /** What the relays of our zone say about it; undefined when none has answered yet. */
+  /** What the relays of our zone report about the link; undefined when none has answered yet. */
   readonly report: ZoneLinkReport | undefined;
 }
 
@@ -44,9 +44,9 @@ export interface ZonesCommands {
 }
 
 /**
- * The relays of the zones watch each other's zones, and exchange lists of members when these differ
- * (protocol §27). All members of a zone hear when another zone can no longer be reached. Members
- * with this layer have a zone.
+ * The layer with which the relays of each zone monitor the other zones, and exchange member lists when these differ
+ * (protocol §27). All members of a zone hear when another zone can no longer be reached. Members with this layer have a
+ * zone.
  *
  * For statistics a member asks its three relays, sums their bytes, and takes the shortest round trip and lag. A new
  * member asks once, to learn which zones are lost.
@@ -62,7 +62,7 @@ export const zones: LayerKind<undefined> = {
 class ZoneWatch implements Layer {
   readonly #port: LayerPort;
   readonly #zones: ZoneView;
-  /** By the name of the zone. Our own zone has one too, for the other relays. */
+  /** The links by zone name. Our own zone has an entry too, for its other relays. */
   readonly #links = new Map<string, ZoneLink>();
   #wasRelay = false;
   #round = 0;
@@ -85,7 +85,7 @@ class ZoneWatch implements Layer {
     this.#inquiry.giveUp(nowMs - HEARTBEAT_MS);
     const { own } = this.#zones;
     const rank = this.#rank;
-    // Zones may have been lost before we came.
+    // Ask the relays once, because zones may have been lost before we joined.
     if (rank < 0 && !this.#hasAsked) this.#inquire(nowMs, () => {});
     if (rank < 0 && this.#links.size === 0) {
       if (!this.#inquiry.isOpen) this.dueMs = undefined;
@@ -122,7 +122,7 @@ class ZoneWatch implements Layer {
     }
   }
 
-  /** Perhaps we have become a relay. */
+  /** Reacts to member changes, because we may have become a relay. */
   membersChanged(nowMs: number): void {
     if (!this.#wasRelay && this.#rank >= 0) this.dueMs = nowMs;
   }
@@ -164,7 +164,7 @@ class ZoneWatch implements Layer {
   }
 
   #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
-    // Listing the other zones searches the whole table for their relays.
+    // Avoid listing the other zones unless one is lost, because that searches the whole table for their relays.
     const isAnyLost = [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
     for (const name of isAnyLost ? this.#zones.others() : []) {
       const { linkEpoch = 0 } = reports.get(hashOf(name)) ?? {};
@@ -223,7 +223,7 @@ class ZoneWatch implements Layer {
     else if (link.isLost && nowMs - link.lostMs >= FORGET_MS) this.#zones.forget(zone);
   }
 
-  /** The zone can no longer be reached, or can be reached again. */
+  /** Handles a new link epoch: the zone can no longer be reached, or can be reached again. */
   #linkEpoch(nowMs: number, zone: string, link: ZoneLink): void {
     const wasLost = link.isLost;
     link.setEpoch(nowMs, link.linkEpoch + 1);

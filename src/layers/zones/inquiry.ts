@@ -11,7 +11,7 @@ export class LinkInquiry {
   readonly #waiting: ((reports: Reports) => void)[] = [];
   readonly #silent = new Set<MemberRef>();
   #answers: Reports[] = [];
-  /** The result of the last inquiry that somebody has answered. */
+  /** The result of the last inquiry that got at least one answer. */
   #last: Reports = new Map();
   #startMs = 0;
 
@@ -41,7 +41,7 @@ export class LinkInquiry {
     if (this.#silent.size === 0) this.#end();
   }
 
-  /** Does not wait any longer for relays that were asked before this time. They may have died. */
+  /** Stops waiting for relays that were asked before this time. They may have died. */
   giveUp(beforeMs: number): void {
     if (this.isOpen && this.#startMs <= beforeMs) this.#end();
   }
@@ -62,7 +62,10 @@ function merged(answers: readonly Reports[]): Reports {
   return all;
 }
 
-/** The relays forward updates to each other, so the lag is that of the most up-to-date one. */
+/**
+ * Merges the reports of two relays. The relays forward updates to each other, so the lag is that of the most up-to-date
+ * one.
+ */
 function both(a: ZoneLinkReport, b: ZoneLinkReport): ZoneLinkReport {
   const tripMs = Math.min(a.roundTripMs ?? Number.POSITIVE_INFINITY, b.roundTripMs ?? Number.POSITIVE_INFINITY);
   return {

@@ -23,7 +23,7 @@ export const HEARD_MAX = 64;
 
 /** A relay's report on its link to another zone. */
 export interface ZoneLinkReport {
-  /** As in a ZoneState. So members that have just joined learn which zones are lost. */
+  /** The link epoch, as in ZoneState. From it, members that have just joined learn which zones are lost. */
   readonly linkEpoch: number;
   /** The last round trip, ms; undefined before the first one. */
   readonly roundTripMs: number | undefined;
@@ -47,7 +47,7 @@ const REPORT_FIELDS = [
   'receivedPerSecond',
 ] as const;
 const REPORT_BYTES = 4 + 4 * REPORT_FIELDS.length;
-/** Maximum number of zones that a relay reports. So the report fits into a packet. */
+/** Maximum number of zones that a relay reports, so that the report fits into a packet. */
 export const REPORTS_MAX = 36;
 export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
@@ -65,7 +65,9 @@ export interface Heartbeat {
 /** Notifies the members of a zone whether another zone is reachable. */
 export interface ZoneState {
   readonly kind: typeof ZONE_MESSAGE.state;
-  /** Raised with each change. Odd: the zone cannot be reached. */
+  /**
+   * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
+   */
   readonly linkEpoch: number;
   readonly zone: string;
 }

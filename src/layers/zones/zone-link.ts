@@ -11,7 +11,7 @@ const HURRIED_MS = 400;
 const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
-/** Largest accepted jump of the link epoch, so that a forged epoch can be superseded. */
+/** The largest accepted jump of the link epoch. It is limited so that a forged epoch can be superseded. */
 const LEAP_MAX = 16;
 
 /** Byte rates are averaged over this many seconds. */
@@ -26,16 +26,18 @@ export class ZoneLink {
   /** When we last heard from the zone, and when somebody said that it still hears from it. */
   heardMs: number;
   #confirmedMs: number;
-  /** Raised with each change. Odd: the zone cannot be reached. */
+  /**
+   * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
+   */
   linkEpoch = 0;
-  /** Since when it cannot be reached. */
+  /** Since when the zone has been unreachable. */
   lostMs = 0;
   /** The time since which the member lists have differed, and the member that has the other list. */
   #differsMs: number | undefined;
   #partner: MemberRef | undefined;
-  /** When our lists were the same for the last time. */
+  /** When our member list last equalled that of the zone. */
   #equalMs: number;
-  /** Bytes of the last seconds, the latest last. */
+  /** The byte counters of the last few seconds, the latest last. */
   readonly #measured: (Bytes & { readonly atMs: number })[] = [];
   #exchangedMs = Number.NEGATIVE_INFINITY;
   /** Until this time a difference is a reason to exchange lists at once. */
@@ -61,7 +63,7 @@ export class ZoneLink {
     return !this.isHeard(nowMs) && nowMs - this.#confirmedMs > SILENT_MS;
   }
 
-  /** Another relay says that it hears from this zone. */
+  /** Notes that another relay says that it hears from this zone. */
   onConfirmed(nowMs: number): void {
     this.#confirmedMs = nowMs;
   }
@@ -111,7 +113,7 @@ export class ZoneLink {
     return this.#partner;
   }
 
-  /** An update has probably been lost. */
+  /** Makes the next exchange of lists happen sooner. Call it when an update has probably been lost. */
   exchangeSoon(nowMs: number): void {
     this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
   }

@@ -130,8 +130,8 @@ export class OwnerExpiry {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
     const peer = this.#port.peers.get(owner);
     if (!peer?.isLive) return false;
-    // Once the records have expired here, they count as the live process's only if another member brings records with
-    // that process's generation.
+    // Once the records have expired here, accept records of this owner again. If another member still has some, their
+    // generation shows which process they belong to.
     return absence?.isExpired === true || this.#store.generationOfOwner(owner) >= (peer.startedMs ?? 0);
   }
 
