@@ -17,14 +17,15 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 /** After a link could not be opened, requests to that member fail at once for this time, ms. */
 const REDIAL_MS = 50;
 /**
- * Messages and requests can also travel without a link. They are given back when their link has not opened, or no
- * message has moved, for this time, ms. A link that was silent for this time is verified first.
+ * Messages and requests can also travel without a link. They are handed back to the caller when their link has not
+ * opened, or no message has moved, for this many ms. A link that was silent for this long is verified before it is
+ * used.
  */
 const LINK_TIMEOUT_MS = 1000;
 /** A link that has not opened after this time is dialled anew, which is sooner than TCP's backoff, ms. */
 const DIAL_MS = 3000;
 const SWEEP_MS = 250;
-/** Least time between two warnings, ms. */
+/** The minimum time between two warnings, ms. */
 const WARNING_PAUSE_MS = 10_000;
 
 /** What calls need from their Cluster, or from the driver of an engine. */
@@ -143,7 +144,7 @@ export class Calls {
     }
   }
 
-  /** A member is dead or has left. Replies of one that has left may still be on their way. */
+  /** Call this when a member is dead or has left. Replies of one that has left may still be on their way. */
   onGone(member: string, hasLeft: boolean): void {
     for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
       if (!hasLeft) this.#close(link, 'it was declared dead');
@@ -151,7 +152,9 @@ export class Calls {
     }
   }
 
-  /** Later messages and probes to this member get a new link. Those that are sent keep waiting on the old one. */
+  /**
+   * Later messages and probes to this member get a new link. Those that were already sent keep waiting on the old one.
+   */
   replaceLink(member: string): void {
     this.#forMessages.get(member)?.retire('the link is stalled');
   }

@@ -28,8 +28,8 @@ export abstract class Channel {
   }
 
   /**
-   * Adds the writes that the window allows. `wantsReceipt` is for the last of them. A side that `isBehind`
-   * grants no credit.
+   * Adds the writes that the window allows. `wantsReceipt` applies to the last write. A side that `isBehind` grants no
+   * credit.
    */
   protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
     const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;

@@ -30,8 +30,8 @@ export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;
 /**
- * A record that has reached this length ends with its current frame, so that the receiver can start work while the next
- * record is sent, bytes.
+ * A record that has reached this many bytes ends after its current frame, so that the receiver can start work while the
+ * next record is sent.
  */
 export const FULL_RECORD_BYTES = 32 * 1024;
 
@@ -44,7 +44,10 @@ export interface Frame {
   readonly body: Uint8Array;
 }
 
-/** A frame whose body may be in two pieces, so that a long one need not be copied behind its own header. */
+/**
+ * A frame whose body may be in two pieces, so that a long payload need not be copied just to put a prefix in front of
+ * it.
+ */
 export interface OutgoingFrame extends Frame {
   readonly tail?: Uint8Array | undefined;
 }
@@ -61,7 +64,7 @@ export class FrameWriter {
     return this.#frames.size;
   }
 
-  /** Do not change the body afterwards. */
+  /** Queues a frame. Do not change its body afterwards. */
   add(frame: OutgoingFrame): void {
     this.#frames.push(frame);
     this.bytes += lengthOf(frame);
@@ -69,7 +72,7 @@ export class FrameWriter {
 
   /**
    * Takes the pieces of the next record, at most `bytesMax` bytes. It may take less than would fit, because a header is
-   * never split, and a full record ends with a whole frame, so that the receiver can keep a long one without a copy.
+   * never split, and a full record ends with a whole frame, so that the receiver can keep a long frame without a copy.
    */
   take(bytesMax: number): Uint8Array[] {
     const pieces: Uint8Array[] = [];

@@ -10,14 +10,14 @@ import { type Handler, REQUESTS_OPEN_MAX } from './request.ts';
 export const REQUESTS_RUNNING_MAX = 4 * REQUESTS_OPEN_MAX;
 /** A link that holds this much memory refuses further requests, which the caller then repeats. */
 export const BUSY_BYTES = 64 * 1024 * 1024;
-/** What a waiting frame costs beside its bytes. */
+/** The overhead that is counted for each waiting frame, bytes. */
 const FRAME_COST_BYTES = 128;
 
 export interface InboundPort {
   handler(service: number): Handler | undefined;
   /** Calls `taken` when the program has the message. */
   message(body: Uint8Array, taken: () => void): void;
-  /** The link has something to write, or holds more memory than before. */
+  /** Called when the link has something to write, or holds more memory than before. */
   wake(link: Inbound): void;
 }
 
@@ -55,7 +55,7 @@ export class Inbound extends Channel {
     this.#add({ kind: FRAME.goodbye, service: 0, id: this.#lastId, body: NO_BYTES });
   }
 
-  /** Takes nothing new. The replies to running requests are still sent. */
+  /** Stops accepting new frames. The replies to running requests are still sent. */
   expire(): void {
     this.#isExpired = true;
     this.sayGoodbye();

@@ -2,7 +2,7 @@
 
 /** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
 export const QUORUM_LEASE_MS = 1200;
-/** A lease of this age is renewed with the members that answered last, ms. */
+/** When a lease reaches this age, ms, it is renewed by probing the members that answered last time. */
 export const RENEW_MS = 400;
 
 /** `needed` of these members must confirm probes. */
@@ -16,7 +16,7 @@ export interface LeaseRequest {
   /** The program's clock when it asked. The engine writes all times by that clock. */
   readonly nowMs: number;
   readonly quorums: readonly Quorum[];
-  /** The memory of a Confirmation for each member that the last request did not name. */
+  /** The shared memory of a Confirmation for each member that the previous request did not name. */
   readonly added: ReadonlyMap<string, SharedArrayBuffer>;
 }
 

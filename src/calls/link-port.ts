@@ -13,7 +13,7 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Maximum number of links that a member opens, and of those that it accepts. */
 export const LINKS_MAX = 1024;
 
-/** From the calls to the socket. */
+/** A command from the calls half of a link to its socket half. */
 export type LinkCommand =
   /** With `isForRequests` the link carries no messages, so it need not run on the engine's thread. */
   | { readonly kind: 'open'; readonly id: number; readonly member: string; readonly isForRequests: boolean }
@@ -35,10 +35,10 @@ export type LinkCommand =
       readonly received: number;
       readonly code: number;
     }
-  /** No event follows. */
+  /** Closes the link. No event follows. */
   | { readonly kind: 'close'; readonly id: number };
 
-/** From the socket to the calls. */
+/** An event from the socket half of a link to its calls half. */
 export type LinkEvent =
   | { readonly kind: 'opened'; readonly id: number; readonly member: string; readonly address: Address }
   | { readonly kind: 'data'; readonly id: number; readonly data: Uint8Array; readonly credit: number }

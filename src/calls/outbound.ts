@@ -4,7 +4,7 @@ import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from './frames.ts';
 import type { LinkCommand } from './link-port.ts';
 import { REQUESTS_OPEN_MAX, type Request, SERVICE, type Service } from './request.ts';
 
-/** A link is replaced before its ids run out. */
+/** The highest request id. A link is replaced before its ids run out. */
 const ID_MAX = 2 ** 32 - 1;
 /** The queue of a service is rebuilt when it holds this many cancelled requests and they are the majority. */
 const CANCELLED_MAX = 16;
@@ -18,10 +18,10 @@ interface Lane {
 
 /** A link that this member has opened: its queue, and the requests that wait for replies. */
 export class Outbound extends Channel {
-  /** It carries requests, and no messages. */
+  /** True when the link carries only requests, and no messages. */
   readonly isForRequests: boolean;
   isOpen = false;
-  /** It takes no more requests, and is closed when the open ones have ended. */
+  /** True when the link takes no more requests. It is closed when the open ones have ended. */
   isRetired = false;
   /** When it was last given a request, and when it last wrote one. */
   usedMs: number;
@@ -32,7 +32,7 @@ export class Outbound extends Channel {
   verifiedMs = 0;
   readonly #lanes: readonly Lane[] = Object.values(SERVICE).map(() => ({ waiting: new Fifo(), cancelled: 0, open: 0 }));
   readonly #open = new Map<number, Request>();
-  /** Messages by the receipt that will confirm them. */
+  /** The unconfirmed messages, grouped by the receipt that will confirm them. */
   readonly #unconfirmed = new Fifo<Request[]>();
   readonly #wake: () => void;
   readonly #now: () => number;
@@ -128,7 +128,7 @@ export class Outbound extends Channel {
     this.#wake();
   }
 
-  /** The link is gone. */
+  /** Call this when the link is gone. */
   end(why: string): void {
     this.isOpen = false;
     this.retire(why);
@@ -157,7 +157,7 @@ export class Outbound extends Channel {
     const { service, body, tail } = request;
     if (service === SERVICE.probes) {
       messages.push(lane.waiting.shift() as Request);
-      // A probe takes no id, but it has left the queue.
+      // A probe is not sent as a frame and takes no id. It has left the queue, so cancelling has nothing to free.
       request.onCancel = undefined;
       return true;
     }

@@ -11,7 +11,7 @@ export type Service = (typeof SERVICE)[keyof typeof SERVICE];
  */
 export const REQUESTS_OPEN_MAX = 1024;
 
-/** A request without a reply. */
+/** The outcome of a request that got no reply. */
 export interface Failure {
   /** False: the request did not run and never will, so it is safe to repeat. True: it may have run. */
   readonly isSent: boolean;

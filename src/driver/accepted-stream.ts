@@ -16,7 +16,10 @@ import type { StreamAccount } from './stream-budget.ts';
  */
 export const STREAM_MESSAGES_MAX = 4;
 
-/** Maximum number of watch connections that we hold. There is one predecessor, but earlier ones may have vanished. */
+/**
+ * Maximum number of watch connections that we hold. We have only one predecessor, but earlier predecessors may have
+ * vanished without closing theirs.
+ */
 export const WATCHERS_MAX = 8;
 
 const NO_BYTES = new Uint8Array(0);
@@ -26,9 +29,9 @@ const NO_BYTES = new Uint8Array(0);
  * engine says so. The other side has `tcpTimeoutMs` for its first message, and the same time again until
  * everything is answered and read. Nothing that it sends can extend this.
  *
- * It answers with an error message for a frame without keys, plain bytes where encryption is required, a frame that is
- * too long or that no key opens, and corrupt compression. It closes silently on anything else. An initiator never
- * answers.
+ * It answers with an error message for an encrypted frame when we have no keys, plain bytes where encryption is
+ * required, a frame that is too long or that no key opens, and corrupt compression. It closes silently on anything
+ * else. An initiator never answers.
  */
 export class AcceptedStream {
   readonly #connection: StreamConnection;
@@ -158,7 +161,7 @@ export class AcceptedStream {
     return isProven(engine.config) || turn((nowMs) => engine.isMemberHost(nowMs, this.#connection.remote.ip));
   }
 
-  /** For unknown senders, only our state may be much longer than their request. */
+  /** Sends an answer of limited size. For unknown senders, only our state may be much longer than their request. */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);
     if (!isShort) this.#streams.engine.stats.answersRefused++;
@@ -172,7 +175,8 @@ export class AcceptedStream {
   #answer(bytes: Uint8Array, more: boolean): void {
     if (this.#isOver) return;
     this.#account.hold(0, false);
-    // A state that took long to arrive must not reduce the time for ours (protocol §7.2).
+    // Restart the deadline, so that a state that took long to arrive does not reduce the time for sending ours
+    // (protocol §7.2).
     if (this.#messages === 1) this.#setDeadline();
     if (bytes.length > 0) this.#write(bytes);
     this.#isServing = false;
@@ -197,7 +201,7 @@ export class AcceptedStream {
     });
   }
 
-  /** The other side has sent its last byte, or the stream has failed. */
+  /** Called when the other side has sent its last byte, or the stream has failed. */
   #hearEnd(error: Error | undefined): void {
     this.#isHeard = true;
     // A message that is complete is still answered.

@@ -7,14 +7,14 @@ import { encodeEndpoints } from '../wire/endpoints.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { whyFailed } from './stream-problems.ts';
 
-/** The pause between two attempts doubles, ms, so that blocked TCP costs little. */
+/** The first and the longest pause between two attempts, ms. The pause doubles, so that blocked TCP costs little. */
 const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
 /**
- * Number of immediate reconnects after a connection has closed, per PAUSE.firstMs. The operating system closes the
- * sockets of a process one by one, so its listener may still accept the first attempt.
+ * The number of immediate reconnects that are allowed within PAUSE.firstMs after a connection has closed. The operating
+ * system closes the sockets of a process one by one, so its listener may still accept the first attempt.
  */
 const QUICK_ATTEMPTS = 4;
-/** TCP is blocked when an attempt fails this long after an earlier one, with no success between, ms. */
+/** TCP counts as blocked when attempts have failed for this many ms, with no success between them. */
 const BLOCKED_MS = 5000;
 
 /**
@@ -28,7 +28,7 @@ export class CrashWatch {
   #connection: StreamConnection | undefined;
   #cancelTimer: (() => void) | undefined;
   #pauseMs: number = PAUSE.firstMs;
-  /** The first failure of the present series; Infinity once that was reported. */
+  /** When the current series of failed attempts began; Infinity once the series was reported. */
   #failingSinceMs: number | undefined;
   #quickLeft = 0;
   #quickSinceMs = Number.NEGATIVE_INFINITY;
@@ -45,7 +45,7 @@ export class CrashWatch {
     this.#connection?.destroy();
   }
 
-  /** Leaves the connection to the transport, which is about to close. */
+  /** Stops watching. It does not close the connection, because the transport is about to close. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();
@@ -115,7 +115,7 @@ export class CrashWatch {
   }
 }
 
-/** undefined for any other message. */
+/** Returns the payload of an ack; undefined for any other message. */
 function ackPayload(message: Uint8Array): Uint8Array | undefined {
   const ack = decodeMessage(message);
   return typeof ack === 'object' && ack.type === 'ack' ? (ack.payload ?? new Uint8Array(0)) : undefined;

@@ -6,11 +6,9 @@ import { STATUS } from '../wire/constants.ts';
 /** How long we try to reach a failed member again, ms (Serf's reconnect timeout). */
 const REMEMBER_MS = 24 * 3600 * 1000;
 export const REMEMBER_COUNT_MAX = 1024;
-/**
- * Each failed member is looked for by about this many members per interval, whatever the size of the cluster.
- */
+/** About this many members try to reach each failed member per interval, whatever the size of the cluster. */
 const SEEKERS = 3;
-/** About this many members take part in a quick round. */
+/** About this many members take part in a quick round, which is an extra attempt soon after a failure. */
 const QUICK_SEEKERS = 4;
 
 export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
@@ -22,7 +20,7 @@ export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
  * failed members (GossipEngine.reconnect).
  */
 export class FailedMembers {
-  /** By name, oldest first. */
+  /** The failed members by name, oldest first. */
   readonly #failed = new BoundedMap<string, FailedMember & { readonly atMs: number }>(REMEMBER_COUNT_MAX);
 
   get size(): number {

@@ -3,7 +3,7 @@ import type { Clock } from '../util/clock.ts';
 import { type Coders, open, pack } from '../wire/stream-job.ts';
 import type { StreamJobs } from './world.ts';
 
-/** Runs the jobs on this thread. For a process with so many nodes that a pool would not help. */
+/** Runs the jobs on this thread. Use it in a process that has so many nodes that a worker pool would not help. */
 export function localJobs(clock: Pick<Clock, 'soon'>, codec: PacketCodec): StreamJobs {
   const coders: Coders = {
     compress: (source, out) => codec.compress(source, out),

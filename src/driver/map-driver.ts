@@ -10,7 +10,7 @@ const TICK_MS_MIN = 5;
 /** What the maps of a node need from it. */
 export interface MapDriverPort extends MemberSource, MapProblems, Pick<ReplicatorOptions, 'kernel' | 'seed'> {
   readonly clock: Clock;
-  /** Announces that this node has maps. From `done` on, every change of a member is reported. */
+  /** Announces that this node has maps. Once `done` is called, every change of a member is reported. */
   announce(done: () => void): void;
   /**
    * Sends a piece of state to a member. `sent` is called with the result; omit it when the result does not
@@ -62,7 +62,7 @@ export class MapDriver {
 
   /** Receives a piece of state from another member. */
   receive(from: string, bytes: Uint8Array): void {
-    // First, because a listener may throw.
+    // Wake first, because a listener may throw.
     this.#wake();
     this.#replicator.receive(this.#now(), from, bytes);
   }

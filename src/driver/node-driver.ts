@@ -25,15 +25,18 @@ export class NodeDriver {
   readonly #streamBytesMax: number;
   /** Created for the first stream, because a process may simulate thousands of nodes. */
   #openStreams: NodeStreams | undefined;
-  /** The program's side of its links. Without it, they are refused. */
+  /** The program's side of its links. Without it, links of the program are refused. */
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
   #openLayerLinks: LayerLinks | undefined;
   #leases: LeaseProbes | undefined;
-  /** Set it where the end of a process closes its connections. */
+  /** Enables the watch connection. Set it in environments where the end of a process closes its connections. */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
-  /** Only for a node whose sockets handle no heartbeats: in the simulator, and with a program's own transport. */
+  /**
+   * The driver's own heartbeat table. It exists only for a node whose sockets handle no heartbeats: in the simulator,
+   * and with a program's own transport.
+   */
   readonly #heartbeatTable: HeartbeatTable | undefined;
   readonly #stopHeartbeats: (() => void) | undefined;
   /** The time of the last wakeAt() call. */
@@ -56,7 +59,7 @@ export class NodeDriver {
     engine.useKeeper(heartbeatTable.keeper(0));
   }
 
-  /** A heartbeat table with one row has missed a heartbeat, or was polled late. */
+  /** Call this when a heartbeat table with one row has missed a heartbeat, or was polled late. */
   onAlarm(heartbeatTable: HeartbeatTable): void {
     this.turn((nowMs) => {
       heartbeatTable.endSilence(0, nowMs);
@@ -91,8 +94,8 @@ export class NodeDriver {
   }
 
   /**
-   * Collects a datagram for handlePackets(). Engines that share a codec must take turns: call no other one in
-   * between. `content`: what the socket has decrypted.
+   * Collects a datagram for handlePackets(). Engines that share a codec must take turns: call no other engine before
+   * handlePackets(). `content` is what the socket has decrypted.
    */
   addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;
@@ -121,9 +124,9 @@ export class NodeDriver {
     this.#world.soon(() => this.drain());
   }
 
-  /** The time of wakeAt(dueMs) has come. */
+  /** Call this when the time of wakeAt(dueMs) has come. */
   wake(dueMs: number): void {
-    // The engine may have asked for another time in between.
+    // Ignore an outdated wake-up: the engine may have asked for another time since.
     if (this.#isStopped || dueMs !== this.#dueMs) return;
     this.#dueMs = undefined;
     this.engine.handleTimeout(this.nowMs);
@@ -152,7 +155,7 @@ export class NodeDriver {
     world.onTurnEnd();
   }
 
-  /** From now on nothing is done any more. */
+  /** Stops the driver. It does nothing from now on. */
   stop(): void {
     this.#isStopped = true;
     this.#openStreams?.stop();

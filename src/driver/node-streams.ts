@@ -23,7 +23,7 @@ export class NodeStreams {
   readonly budget: StreamBudget;
   readonly ownState: OwnState;
   isStopped = false;
-  /** undefined when nobody would answer on such a link. */
+  /** Returns the links of a kind; undefined when nobody would answer on such a link. */
   links: (kind: LinkKind) => PeerLinks | undefined = () => undefined;
   readonly pace: Pace;
   /** The watch connections of other members, the oldest first. */
@@ -53,7 +53,10 @@ export class NodeStreams {
     else done(step);
   }
 
-  /** Prepares a request, one turn at a time. `done` is not called in the same cases as by complete(). */
+  /**
+   * Prepares a request, one turn at a time. As with complete(), `done` is not called when `isOver` returns true or the
+   * node has stopped.
+   */
   prepare(request: StreamRequest, isOver: () => boolean, done: () => void): void {
     if (request.preparation?.next().done !== false) {
       done();

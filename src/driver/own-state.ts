@@ -4,7 +4,10 @@ import type { StateDraft } from '../protocol/sync/state-draft.ts';
 import type { Pace } from './pace.ts';
 import type { NodeWorld } from './world.ts';
 
-/** Bytes of answers that are written in one turn. The system copies up to some MiB of each. */
+/**
+ * The limit on the bytes of answers that are written in one turn. The operating system copies up to a few MiB of each
+ * answer.
+ */
 const TURN_BYTES = 2 * 1024 * 1024;
 
 interface Made {
@@ -17,7 +20,7 @@ interface Made {
 
 interface Answer {
   readonly key: Uint8Array | undefined;
-  /** undefined while it is being sealed. */
+  /** The sealed bytes; undefined while sealing is in progress. */
   bytes: Uint8Array | undefined;
   readonly waiting: ((bytes: Uint8Array) => void)[];
 }
@@ -34,7 +37,7 @@ export class OwnState {
   readonly #world: Pick<NodeWorld, 'soon' | 'jobs'>;
   readonly #pace: Pace;
   readonly #kept = new Map<WantedState, Made>();
-  /** States that are not begun yet, in order, and who wants them. */
+  /** The states whose encoding has not begun yet, in order, each with the callers that want it. */
   readonly #wanted = new Map<WantedState, Taker[]>();
   #isMaking = false;
 
@@ -44,7 +47,7 @@ export class OwnState {
     this.#pace = pace;
   }
 
-  /** The state as a request of ours. */
+  /** Passes our state to `done`, sealed as a request of ours. */
   request(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
     this.#make(state, (made) => {
       if (made instanceof Error) done(made);
@@ -53,8 +56,8 @@ export class OwnState {
   }
 
   /**
-   * The state as an answer. Everybody who gets the same state gets the same array. With keys, this means the same bytes
-   * under the same nonce, which reveals nothing to an observer.
+   * Passes our state to `done`, sealed as an answer. Everybody who gets the same state gets the same array. With keys,
+   * this means the same bytes under the same nonce, which reveals nothing to an observer.
    */
   answer(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
     this.#make(state, (made) => {

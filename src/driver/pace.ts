@@ -29,7 +29,7 @@ export class Pace {
     if (!this.#isPausing) this.#work();
   }
 
-  /** Does the first turn of some work now, and each further one as a piece. */
+  /** Runs the first step of a SlicedTask now, and queues each further step like a piece of work from next(). */
   finish<T>(work: SlicedTask<T>, done: (result: T) => void): void {
     const step = work.next();
     if (step.done) done(step.value);

@@ -5,8 +5,8 @@ import { ReturnNotices } from './return-notices.ts';
 import { type Seeds, SeedWatch } from './seed-watch.ts';
 
 /**
- * Failed members that are pinged at a time. Packets to addresses without a host fill the send buffer until
- * ARP gives up, and heartbeats need that buffer too.
+ * The maximum number of failed members that are pinged at a time. Packets to addresses without a host fill the send
+ * buffer until ARP gives up, and heartbeats need that buffer too.
  */
 export const SOUGHT_AT_ONCE = 32;
 /**
@@ -25,7 +25,7 @@ const QUICK_ROUNDS = 120;
  * and notifies those that return that they were declared dead. It has no timer while idle.
  */
 export class Rejoiner {
-  /** undefined for a node without seeds. */
+  /** The watcher of the seeds; undefined for a node without seeds. */
   readonly seeds: SeedWatch | undefined;
   readonly #port: RejoinPort;
   readonly #failed = new FailedMembers();
@@ -53,7 +53,7 @@ export class Rejoiner {
     this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
   }
 
-  /** False while no member has failed. Then onEvent() does not need joins. */
+  /** True once a member has failed. Until then, onEvent() does not need to be given joins. */
   get hasFailed(): boolean {
     return this.#failed.size > 0;
   }
@@ -78,8 +78,8 @@ export class Rejoiner {
   }
 
   /**
-   * We were alone, and have found a cluster. If we had lost contact with one, its members may have forgotten us and
-   * send no notice, so we notify ourselves.
+   * Called when we were alone and have found a cluster through a seed. If we had lost contact with a cluster before,
+   * its members may have forgotten us and send no notice, so we notify ourselves.
    */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
@@ -101,7 +101,10 @@ export class Rejoiner {
     this.#planQuick();
   }
 
-  /** Quick rounds look for a few failed members. One that answers leads to all on its side of a partition. */
+  /**
+   * Plans the next quick round, which pings only a few failed members. One member that answers leads us to all members
+   * on its side of a partition.
+   */
   #planQuick(): void {
     const { clock, engine, intervalMs, prng } = this.#port;
     const pauseMs = Math.max(QUICK_MS, (clock.now() - this.#failedMs) / QUICK_ROUNDS);

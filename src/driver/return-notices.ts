@@ -32,7 +32,8 @@ export class ReturnNotices {
     const { name, extensions, layers } = engine.config;
     const isSelfBack = this.#returned.delete(name);
     const stayed = engine.aliveCount - this.#returned.size;
-    // The smaller side of a partition has declared the larger one dead too, but it is the one that was away.
+    // Send no notices when more members have returned than stayed. The smaller side of a partition has declared the
+    // larger one dead too, but the smaller side is the one that was away.
     const to = this.#returned.size > stayed ? [] : [...this.#returned].filter(() => prng.unit() * stayed < TELLERS);
     if (isSelfBack) to.push(name);
     this.#returned.clear();

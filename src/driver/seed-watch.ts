@@ -7,8 +7,8 @@ import type { RejoinPort } from './rejoin-port.ts';
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
- * About this many members of a cluster take part in a quick round, and each asks at most so many addresses of
- * a seed.
+ * About this many members of a cluster take part in a quick round, and the next constant limits how many addresses of a
+ * seed each of them asks.
  */
 export const SEED_WATCHERS = 3;
 /**
@@ -16,11 +16,12 @@ export const SEED_WATCHERS = 3;
  * is asked.
  */
 export const SEED_ASKERS = 256;
-/** Maximum number of addresses that a round asks at the same time. A quick round asks no more in all. */
+/** Maximum number of addresses that a round asks at the same time. It is also the total limit for a quick round. */
 export const JOINS_AT_A_TIME = 8;
 /**
- * An address that has answered this often in a row without becoming a member's address is an alias of a member: a load
- * balancer, or a second interface. One answer is not enough, because a member that we list as dead refutes only later.
+ * An address that has answered this many times in a row without becoming a member's address is an alias of a member: a
+ * load balancer, or a second interface. One answer is not enough, because a member that we list as dead refutes only
+ * later.
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
@@ -29,11 +30,11 @@ const OTHERS_MS = 200;
 
 /** The addresses behind seeds. */
 export interface ResolvedSeeds {
-  /** Without our own addresses: an exchange with ourselves would succeed but bring nothing. */
+  /** The addresses, without our own: an exchange with ourselves would succeed but bring nothing. */
   readonly others: readonly Address[];
   /** Other ports at which a seed without a port may listen. It is no problem when nobody answers there. */
   readonly neighbours?: readonly Address[];
-  /** Number of addresses, with our own. */
+  /** The number of addresses, including our own. */
   readonly found: number;
   /** The problems, one line each. */
   readonly problems: string[];
@@ -50,7 +51,7 @@ export interface JoinProblem {
 export interface JoinOutcome {
   /** Number of addresses that answered. */
   readonly joined: number;
-  /** Why the other addresses did not. */
+  /** Why the other addresses did not answer. */
   readonly problems: readonly JoinProblem[];
   /** True when all seeds are this node itself. This is normal for the first node of a cluster. */
   readonly onlySelf: boolean;
@@ -68,11 +69,11 @@ export interface Seeds {
 interface Round {
   /** False for a quick round, which asks few addresses. */
   readonly isThorough: boolean;
-  /** Resolutions and joins that have not ended. */
+  /** The number of name resolutions and joins that have not ended. */
   open: number;
   /** Addresses that wait for their turn. Silence at an optional one is no problem. */
   readonly queue: { readonly to: Address; readonly isOptional: boolean }[];
-  /** Further joins that it may start now. */
+  /** How many more joins the round may start now. */
   credit: number;
   readonly answered: Address[];
   found: number;
@@ -83,9 +84,9 @@ interface Round {
 }
 
 /**
- * Asks the seeds whenever one of them is no living member: a seed that has restarted, or that is on the other
- * side of a partition, is the way to the rest of the cluster. There is a round in each rejoin interval. For
- * an interval after a member has gone or a seed was missing, there is also a quick round each second.
+ * Contacts the seeds whenever one of them is not a living member: a seed that has restarted, or that is on the other
+ * side of a partition, is the way to the rest of the cluster. There is a round in each rejoin interval. For an interval
+ * after a member has gone or a seed was missing, there is also a quick round each second.
  */
 export class SeedWatch {
   readonly #port: RejoinPort;
@@ -154,7 +155,7 @@ export class SeedWatch {
     this.#endStart();
   }
 
-  /** True for about `members` of all members. */
+  /** A random draw that is true for about `members` of the cluster's members. */
   #isAmong(members: number): boolean {
     return this.#port.prng.unit() * this.#port.engine.aliveCount < members;
   }
@@ -261,7 +262,7 @@ export class SeedWatch {
           round.onJoined();
           if (wasAlone && engine.aliveCount > 1) this.#onFound();
         } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
-        // The search of this machine's ports is always completed: closed ports refuse at once.
+        // Always complete the search of this machine's ports. It is cheap, because closed ports refuse at once.
         if (round.isThorough || isOptional) round.credit++;
         this.#ask(round);
         this.#close(round);

@@ -7,13 +7,13 @@ export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 /** The part of one stream in the budget. */
 export interface StreamAccount {
   /**
-   * Reports that the stream holds this many bytes of a message. `isFixed`: it cannot free them now. This may
-   * refuse a stream, even this one.
+   * Reports that the stream holds this many bytes of a message. `isFixed` is true when it cannot free them now. If the
+   * budget is exceeded, the call closes a stream, possibly this one.
    */
   hold(bytes: number, isFixed: boolean): void;
   /**
-   * Reports that the stream holds this answer until the system has taken it; undefined: no longer. Streams
-   * with the same array share its cost.
+   * Reports that the stream holds this answer until the system has taken it; undefined releases it. Streams with the
+   * same array share its cost.
    */
   send(answer: Uint8Array | undefined): void;
   /** The stream has ended. */

@@ -26,7 +26,7 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   flush(): void;
   /** Opens a stream. `done` is called once, in a later turn. */
   connect(to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void;
-  /** The engine reports an event. */
+  /** Called when the engine reports an event. */
   onEvent(event: GossipEvent): void;
   /** A link of the engine was closed because the other side has broken the protocol. */
   onLinkFault?(fields: object, message: string): void;

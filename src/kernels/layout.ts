@@ -218,7 +218,7 @@ export const CHANGE = {
   record: 12, // index of the codec record that caused it, NO_RECORD if none
   nameId: 16,
   ext: 20,
-  update: 24, // =>
+  update: 24, // set by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as already made
   stride: 32,
 } as const;
 export const NO_RECORD = 0xffffffff;

@@ -24,15 +24,19 @@ import { Neighbours, PAYLOAD_BYTES_MAX, PEER, placesOf } from './neighbours.ts';
 import { openPacket, sealPacket } from './packet.ts';
 import { Search } from './search.ts';
 
-/** Core members to which a leaf attaches. */
+/** The number of core members to which a leaf attaches. */
 const LINKS = 2;
-/** Broadcasts whose ids are remembered: more than core members keep, so that none comes twice. */
+/**
+ * The number of broadcast ids that are remembered. It is more than core members keep, so that no broadcast is delivered
+ * twice.
+ */
 const SEEN_MAX = 2 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
- * A leaf without a core member also asks for broadcasts up to this much older than the last answer, ms, because they
- * may have been lost together with the core member. It never asks for broadcasts from before its own start.
+ * A leaf that has lost its core member also asks for the broadcasts from up to this many ms before that member's last
+ * answer, because they may have been lost together with the core member. It never asks for broadcasts from before its
+ * own start.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */
@@ -49,7 +53,7 @@ export const REQUESTS_MAX = 1024;
 export type LeafEvent =
   | { readonly type: 'attached' | 'detached'; readonly core: Address }
   | { readonly type: 'nameTaken'; readonly core: Address }
-  /** There is no core member, but another leaf. */
+  /** No core member can be reached, but another leaf has become a neighbour. */
   | { readonly type: 'neighbour' }
   | {
       readonly type: 'message';
@@ -72,11 +76,11 @@ interface Request {
   readonly frame: Uint8Array;
   readonly endMs: number;
   readonly done: LeafAnswerer;
-  /** The core member that has it. */
+  /** The core member that is handling the request. */
   link: CoreLink | undefined;
-  /** The request is not retried at another core member. */
+  /** True when the request must not be retried at another core member. */
   readonly isBound: boolean;
-  /** A core member that was lost may have run it. */
+  /** Set when a core member that was lost may already have run the request. */
   isRepeated?: true;
 }
 
@@ -97,8 +101,8 @@ export interface LeafStats {
 }
 
 /**
- * A leaf: it holds no list of members, and attaches to two core members that do (docs/leaves.md). One of them
- * sends it all broadcasts. Time and chance are arguments, as in the engine of a member.
+ * The engine of a leaf. A leaf holds no list of members, and attaches to two core members that do (docs/leaves.md). One
+ * of them sends it all broadcasts. Time and randomness are arguments, as in the engine of a member.
  */
 export class LeafEngine {
   readonly name: string;
@@ -131,11 +135,11 @@ export class LeafEngine {
   #aloneMs: number | undefined;
   #isOver = false;
   #nowMs = 0;
-  /** Nothing is done before this time. */
+  /** After a late timer, timeouts are postponed until this time. */
   #patientMs = 0;
-  /** When a core member took us for the first time. */
+  /** When a core member first accepted us. */
   #startedMs: number | undefined;
-  /** The last answer to a heartbeat. */
+  /** When the last answer to a heartbeat arrived. */
   #heardMs: number | undefined;
 
   constructor(name: string, seeds: readonly Address[], seal: PacketSeal, port: LeafPort) {
@@ -167,12 +171,12 @@ export class LeafEngine {
     });
   }
 
-  /** Names of other leaves with which it shares broadcasts while no core member can be reached. */
+  /** Names of other leaves with which this leaf shares broadcasts while no core member can be reached. */
   get neighbours(): readonly string[] {
     return this.#neighbours.names;
   }
 
-  /** The core members to which the leaf is attached, the one that sends broadcasts first. */
+  /** The core members to which the leaf is attached. The one that sends us the broadcasts comes first. */
   get cores(): readonly Address[] {
     return [...this.#links].sort((a, b) => Number(b.isEager) - Number(a.isEager)).map(({ address }) => address);
   }
@@ -190,7 +194,7 @@ export class LeafEngine {
     if (seeds.length > 0) this.#search.seeds = seeds;
   }
 
-  /** True when it is attached to as many core members as it wants. */
+  /** True when the leaf is attached to as many core members as it wants. */
   get isComplete(): boolean {
     return this.#hasPlaces && this.#wanted === 0;
   }
@@ -312,7 +316,7 @@ export class LeafEngine {
     return Math.min(this.#nowMs - this.#startedMs + DOUBT_MS, this.#nowMs - heardMs + SLACK_MS);
   }
 
-  /** How many core members it looks for. */
+  /** How many more core members the leaf is looking for. */
   get #wanted(): number {
     if (!this.#hasPlaces) return Math.max(0, 1 - this.#links.length);
     let count = LINKS;
@@ -392,7 +396,7 @@ export class LeafEngine {
     }
   }
 
-  /** A core member does not answer, or does not know us any more. */
+  /** Call this when a core member does not answer, or does not know us any more. */
   #lose(nowMs: number, link: CoreLink, isSilent: boolean): void {
     this.#end(nowMs, link);
     this.#port.emit({ type: 'detached', core: link.address });
@@ -407,7 +411,8 @@ export class LeafEngine {
     for (const [requestId, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
-      // A guide is left while it works, so it had the same result as the next core member.
+      // The lost member may have run the request. A guide (a seed that only served to find core members) does not
+      // count: we detach from it while it still works, so it had the same result as the next core member.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);
@@ -416,7 +421,7 @@ export class LeafEngine {
     this.#settle(nowMs);
   }
 
-  /** One core member sends the broadcasts, and gets our requests. */
+  /** Chooses the one core member that sends us the broadcasts and gets our requests. */
   #settle(nowMs: number): void {
     const [first] = this.#links;
     if (first && !this.#links.some(({ isEager }) => isEager)) first.makeEager(nowMs);
@@ -463,7 +468,7 @@ export class LeafEngine {
     if (nowMs >= this.#neighbours.dueMs) this.#neighbours.tick(nowMs);
   }
 
-  /** Another leaf says where core members are. */
+  /** Handles a list of core members that another leaf has sent. */
   #takeAdvice(nowMs: number, fields: ByteReader): boolean {
     const places = placesOf(fields);
     if (this.#links.length > 0 || places.length === 0 || !this.#neighbours.takesAdvice(nowMs)) return false;
@@ -472,14 +477,15 @@ export class LeafEngine {
     return true;
   }
 
-  /** Handles a list of other core members, in the order in which our name prefers them. */
+  /** Handles a list of other core members, in our order of preference, which is derived from our name. */
   #learn(nowMs: number, link: CoreLink, fields: ByteReader): void {
     const places = placesOf(fields);
     if (places.length === 0) return;
     this.#search.places = places;
     if (this.#hasPlaces) return;
     this.#hasPlaces = true;
-    // Without this, all leaves would stay with the few seeds.
+    // Keep this member only as a guide unless it is one of our preferred ones. Otherwise all leaves would stay with the
+    // few seeds.
     link.isGuide = !this.#search.prefers(link.address, LINKS);
     this.#search.begin(nowMs);
   }

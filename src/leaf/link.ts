@@ -18,9 +18,11 @@ export const HEARTBEAT_MS = 2000;
  */
 const REPEAT_MS = 500;
 const HEARTBEATS_MAX = 5;
-/** A full answer may omit some ids. The next heartbeat asks for the rest after this time, ms. */
+/**
+ * An answer that is full may have had to omit some ids. The next heartbeat then asks for the rest after this time, ms.
+ */
 const MORE_MS = 100;
-/** The list of other core members is renewed after so many heartbeats. */
+/** The list of other core members is renewed after this many heartbeats. */
 const PLACES_HEARTBEATS = 30;
 /** Longest frame to a leaf: the longest broadcast, and its header. */
 const FRAME_BYTES_MAX = 17 * 1024 * 1024;
@@ -41,16 +43,19 @@ export class CoreLink {
   readonly #port: LinkPort;
   /** True for the one core member that sends us all broadcasts. */
   isEager = false;
-  /** We found it through a seed, and it is not one of the two that our name chooses. */
+  /**
+   * True when we found this core member through a seed, and it is not one of the two that our name selects. It then
+   * only serves to find those.
+   */
   isGuide = false;
-  /** The last broadcast of the core member whose id we know. */
+  /** The position, in the core member's log, of the last broadcast whose id we know. */
   #position: number;
   #heartbeats = 0;
   #unanswered = 0;
   /** Number of unanswered heartbeats that were sent without asking for broadcasts. */
   #outdated = 0;
   #heartbeatMs: number;
-  /** When the first heartbeat was sent that has no answer yet. */
+  /** When the oldest unanswered heartbeat was sent. */
   #askedMs = 0;
 
   constructor(nowMs: number, address: Address, core: number, welcome: LeafMessage, port: LinkPort) {
@@ -96,7 +101,7 @@ export class CoreLink {
   }
 
   /**
-   * The core member has answered a heartbeat. Returns the ids of the broadcasts that it has got in the
+   * Handles the core member's answer to a heartbeat. Returns the ids of the broadcasts that it has received in the
    * meantime.
    */
   onPulse(nowMs: number, message: LeafMessage): Uint8Array {
@@ -107,7 +112,8 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // The heartbeat that asks for broadcasts may have been lost, and this answer would hide it.
+    // This may be the answer to an earlier heartbeat. It must not hide the loss of the heartbeat that asks for
+    // broadcasts.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

@@ -25,14 +25,14 @@ export interface NeighboursPort {
   random(): number;
   send(to: Address, body: Uint8Array): void;
   deliver(payload: Payload): void;
-  /** Another leaf has become a neighbour. */
+  /** Called when another leaf has become a neighbour. */
   up(): void;
   refuse(): void;
 }
 
 /**
- * The other leaves, for the time when no core member can be reached. A few of them are our neighbours, and broadcasts
- * travel from neighbour to neighbour. A leaf that finds a core member sends its address to the others.
+ * Connects this leaf to other leaves while no core member can be reached. A few of them are our neighbours, and
+ * broadcasts travel from neighbour to neighbour. A leaf that finds a core member sends its address to the others.
  */
 export class Neighbours {
   readonly #port: NeighboursPort;
@@ -60,7 +60,7 @@ export class Neighbours {
   join(nowMs: number, seeds: readonly Address[]): void {
     const { name } = this.#port;
     this.#member = new PartialMember({
-      // The others see our address.
+      // Our own address stays empty, because the others take it from our packets.
       self: { name, address: { ip: new Uint8Array(0), port: 0 } },
       random: () => this.#port.random(),
       send: ({ address }, message) =>
@@ -120,7 +120,7 @@ export class Neighbours {
     return true;
   }
 
-  /** False when other leaves name core members too often. */
+  /** False when other leaves send us lists of core members too often. */
   takesAdvice(nowMs: number): boolean {
     return this.#advice.spend(nowMs);
   }

@@ -3,13 +3,13 @@ import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import { type Address, formatAddress, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 
-/** Pause between two rounds of requests, or longer, ms. Each round asks twice as many core members as the last one. */
+/** The minimum pause between two rounds of requests, ms. Each round asks twice as many core members as the last one. */
 const ROUND_MS = 300;
 /** Core members that are asked in one round, at most. */
 const ROUND_MAX = 8;
 /** A core member without an answer counts as silent after this time, ms. Others are asked in the meantime. */
 const TRIAL_MS = 5000;
-/** How often a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */
+/** How many times a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */
 const ATTEMPTS = 3;
 const REPEAT_MS = 600;
 /** A core member that did not answer is skipped for this long, ms, unless the leaf has no core member at all. */
@@ -25,9 +25,9 @@ interface Trial {
   attempts: number;
   /** Set once the core member has responded. It accepts a leaf that echoes this cookie. */
   cookie: number | undefined;
-  /** Its boot id. */
+  /** The core member's boot id. */
   core: number;
-  /** We have asked it to take us. */
+  /** True when we have asked this core member to accept us. */
   isChosen: boolean;
 }
 
@@ -41,15 +41,15 @@ export interface SearchPort {
   send(to: Address, body: Uint8Array): void;
 }
 
-/** Looks for core members that take the leaf. */
+/** Looks for core members that accept the leaf. */
 export class Search {
   readonly #port: SearchPort;
   readonly #name: Uint8Array;
   seeds: readonly Address[];
-  /** Core members in the order in which our name prefers them. */
+  /** The core members in our order of preference, which is derived from our name. */
   #places: readonly Address[] = [];
   readonly #trials = new Map<string, Trial>();
-  /** Core members that have not answered, and until when that counts. */
+  /** The core members that have not answered, each with the time until which it is skipped. */
   readonly #silent = new Map<string, number>();
   /** Who is still to be asked, best first. */
   #left: Address[] = [];
@@ -111,8 +111,8 @@ export class Search {
   }
 
   /**
-   * A core member has responded. `attached`: the boot ids of those that have accepted us; one of them may have a second
-   * address. Returns false when we have not asked it.
+   * Handles a core member's response to our hello. `attached` has the boot ids of the members that have accepted us,
+   * because the responder may be one of them under a second address. Returns false when we have not asked it.
    */
   onProof(nowMs: number, from: Address, message: LeafMessage, wanted: number, attached: readonly number[]): boolean {
     const key = formatAddress(from);
@@ -129,7 +129,7 @@ export class Search {
     return true;
   }
 
-  /** A core member accepts or refuses us. Returns its boot id; undefined when we have not asked it. */
+  /** Handles a core member's acceptance or refusal. Returns its boot id; undefined when we have not asked it. */
   onAnswer(from: Address): number | undefined {
     const key = formatAddress(from);
     const trial = this.#trials.get(key);
@@ -157,7 +157,7 @@ export class Search {
     const known = new Set([...attached.map(formatAddress), ...this.#trials.keys()]);
     const first: Address[] = [];
     const last: Address[] = [];
-    // All leaves have the same seeds, so each asks them in another order.
+    // All leaves have the same seed addresses, so each leaf asks them in a different random order.
     const seeds = this.seeds.map((address) => ({ address, luck: this.#port.random() }));
     seeds.sort((a, b) => a.luck - b.luck);
     for (const address of [...this.#places, ...seeds.map(({ address }) => address)]) {

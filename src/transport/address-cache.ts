@@ -60,7 +60,8 @@ export class AddressCache {
 export const peerAddresses = new AddressCache();
 
 /**
- * The reverse: texts of addresses. With `mapV4` IPv4 addresses are written as a dual-stack socket needs them.
+ * The reverse of AddressCache: it caches the host text of each address. With `mapV4` IPv4 addresses are written as a
+ * dual-stack socket needs them.
  */
 export class HostCache {
   readonly #byV4 = new Map<number, string>();
@@ -87,7 +88,8 @@ export class HostCache {
 export const peerHosts = { v4: new HostCache(false), v6: new HostCache(true) } as const;
 
 /**
- * An IPv4 address as a signed number. With keys that are no small integers a Map allocates at each access.
+ * An IPv4 address as a signed number. It is signed because a Map allocates at each access when its keys are not small
+ * integers.
  */
 export function v4Word(bytes: Uint8Array, at: number): number {
   return (

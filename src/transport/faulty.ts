@@ -17,7 +17,8 @@ export interface Passage {
 }
 
 /**
- * What happens to it. A dropped stream is never connected: it ends with a timeout, as in a real partition.
+ * What happens to a packet or stream. A dropped stream is never connected: it ends with a timeout, as in a real
+ * partition.
  */
 export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
 
@@ -45,10 +46,10 @@ export function delay(minMs: number, maxMs: number): FaultRule {
 }
 
 /**
- * A bad network between real sockets, for demonstrations and tests. It contains the rules that all its
- * FaultyTransports share. The sender's side decides once per packet, so a loss of 10 % is 10 %, not 19 %.
- * Only packets of our own nodes are changed; acks of other processes always arrive. Random choices come from
- * a seed, but packets are sent in real time. So a run does not repeat exactly, as in the simulator.
+ * A bad network between real sockets, for demonstrations and tests. It contains the rules that all its FaultyTransports
+ * share. The sender's side decides once per packet, so a loss of 10 % is 10 %, not 19 %. Only packets of our own nodes
+ * are changed; acks of other processes always arrive. Random choices come from a seed, but packets are sent in real
+ * time. So, unlike in the simulator, a run does not repeat exactly.
  */
 export class FaultyNetwork {
   /** Number of dropped packets and streams. */

@@ -1,7 +1,10 @@
 import { Socket } from 'node:net';
 import type { StreamConnection } from './stream-connection.ts';
 
-/** All sockets of a thread read into it, because a chunk is only valid during its call. */
+/**
+ * The read buffer that all sockets of a thread share. Sharing is safe because a chunk is valid only during its
+ * callback.
+ */
 let readBuffer: Uint8Array | undefined;
 const READ_BYTES = 64 * 1024;
 

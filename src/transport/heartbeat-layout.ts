@@ -9,9 +9,9 @@ export const HEARTBEAT_HEADER = {
   /** Shortest time between two calls of tend(), and the time of the next one. */
   stepMs: 16,
   wakeMs: 24,
-  /** When the cause of the last alarm was due. */
+  /** The due time of the missed heartbeat or late call that caused the last alarm. */
   alarmMs: 32,
-  /** With 1 the addon passes all datagrams on. */
+  /** When this is 1, the addon passes all datagrams on to TypeScript. */
   isBypassed: 40,
   /** What the addon has done since TypeScript last added these to the socket's statistics. */
   packetsSent: 48,
@@ -22,7 +22,10 @@ export const HEARTBEAT_HEADER = {
   headerBytes: 128,
 } as const;
 
-/** Doubles, then four datagrams: the expected heartbeat, ours, the plain text of the first, and the standing ack. */
+/**
+ * A row has fields of doubles, then four datagrams: the heartbeat that we expect, our own heartbeat, the plain text of
+ * the expected one, and the standing ack.
+ */
 export const ROW = {
   everyMs: 0,
   timeoutMs: 8,
@@ -44,8 +47,11 @@ export const ROW = {
   datagrams: 96,
 } as const;
 
-/** Two 16-bit numbers, one byte, the peer's address, then the content. */
+/**
+ * The layout of a datagram in a row: its length and the peer's port (u16 each), the IP length (u8), the peer's IP, then
+ * the content.
+ */
 export const DATAGRAM = { length: 0, port: 2, ipLength: 4, ip: 8, bytes: 24 } as const;
 
-/** A call of tend() that is this late raises an alarm, because the process may have been paused, ms. */
+/** A call of tend() that is this many ms late raises an alarm, because the process may have been paused. */
 export const LATE_MS = 100;

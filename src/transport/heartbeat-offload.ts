@@ -11,9 +11,8 @@ export interface Heartbeat {
 }
 
 /**
- * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
- * packets of an idle member, and repeat the same bytes, also with encryption. So a driver can deal with them without
- * the engine.
+ * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most packets of an
+ * idle member, and repeat the same bytes, even with encryption. So a driver can deal with them without the engine.
  */
 export interface HeartbeatOffload {
   /**
@@ -23,29 +22,35 @@ export interface HeartbeatOffload {
   /** Sends no more packets. */
   rest(): void;
   /**
-   * From now on the offload takes packets from this address with these bytes. When none has come for `timeoutMs`, it
-   * stops taking them and calls GossipEngine.handleSilence().
+   * From now on the offload consumes packets from this address with these bytes. When none has come for `timeoutMs`, it
+   * stops consuming them and calls GossipEngine.handleSilence().
    */
   listen(heartbeat: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void;
-  /** Takes a heartbeat that differs from the expected one only in its digest, and expects this one from now on. */
+  /**
+   * Consumes a heartbeat that differs from the expected one only in its digest, and makes it the expected one. This is
+   * called a renewal.
+   */
   renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean;
   /** The digest of the last renewal, if there was one since the last call. */
   takeDigest(): number | undefined;
-  /** Lets the addon's socket answer plain pings with these bytes and their sequence number. Empty: it must not. */
+  /**
+   * Lets the addon's socket answer plain pings with these bytes and their sequence number. An empty array turns this
+   * off.
+   */
   offerAck(start: Uint8Array): void;
   /**
    * Adds the traffic that the addon's socket has handled and sent since the last call. Returns true when the socket has
    * answered a ping.
    */
   moveFinished(stats: Traffic): boolean;
-  /** Applies from the next packet on. */
+  /** Changes the timeout of listen(). It applies from the next packet on. */
   setTimeoutMs(timeoutMs: number): void;
-  /** Takes no more packets. */
+  /** Stops consuming packets. */
   ignore(): void;
   readonly isListening: boolean;
-  /** When it last took a packet. */
+  /** When the offload last consumed a packet. */
   readonly heardMs: number;
-  /** Number of packets that it has sent and taken since the start. */
+  /** The number of packets that the offload has sent, and that it has consumed, since the start. */
   readonly sent: number;
   readonly taken: number;
 }

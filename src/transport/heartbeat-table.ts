@@ -18,7 +18,7 @@ export interface HeartbeatTableShape {
   readonly stepMs: number;
 }
 
-/** One member, with the longest names, label and encryption. */
+/** The shape of a table for one member. Its row fits a heartbeat with the longest names, label and encryption. */
 export const ONE_ROW: HeartbeatTableShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
 
 /**
@@ -67,7 +67,7 @@ export class HeartbeatTable {
     return this.#get(HEARTBEAT_HEADER.wakeMs);
   }
 
-  /** When the cause of the last alarm was due. */
+  /** The due time of the missed heartbeat or late call that caused the last alarm. */
   get alarmMs(): number {
     return this.#get(HEARTBEAT_HEADER.alarmMs);
   }
@@ -77,7 +77,7 @@ export class HeartbeatTable {
     this.#set(HEARTBEAT_HEADER.isBypassed, Number(isBypassed));
   }
 
-  /** Adds what the addon has sent and taken since the last call. */
+  /** Adds what the addon has sent and consumed since the last call. */
   moveCounters(stats: Record<(typeof COUNTERS)[number], number>): void {
     for (const counter of COUNTERS) {
       stats[counter] += this.#get(HEARTBEAT_HEADER[counter]);
@@ -92,7 +92,7 @@ export class HeartbeatTable {
     return new HeartbeatTable.#Offload(this, row);
   }
 
-  /** A class, because V8 keeps an object literal with getters in slow dictionary mode. */
+  /** This is a class because V8 keeps an object literal with getters in slow dictionary mode. */
   static readonly #Offload = class implements HeartbeatOffload {
     readonly #heartbeatTable: HeartbeatTable;
     readonly #row: number;
@@ -172,7 +172,7 @@ export class HeartbeatTable {
     }
   };
 
-  /** Sends and takes nothing more for this row. */
+  /** Stops sending and consuming heartbeats for this row. */
   stop(row: number): void {
     this.#sendMs[row] = NEVER;
     this.#dueMs[row] = NEVER;
@@ -190,14 +190,17 @@ export class HeartbeatTable {
     return this.#dueMs;
   }
 
-  /** Stops listening for this row if its heartbeat was due by then. Call GossipEngine.handleSilence() next. */
+  /** Stops listening for this row if its heartbeat was due by `untilMs`. Call GossipEngine.handleSilence() next. */
   endSilence(row: number, untilMs: number): boolean {
     if ((this.#dueMs[row] as number) > untilMs) return false;
     this.#dueMs[row] = NEVER;
     return true;
   }
 
-  /** True when the member of this row expects this datagram. Then there is nothing else to do for it. */
+  /**
+   * Consumes a datagram and returns true when it is the heartbeat that this row expects. Nothing else has to be done
+   * with it then.
+   */
   take(row: number, nowMs: number, from: Address, packet: Uint8Array): boolean {
     const expected = this.#rowAt(row) + ROW.datagrams;
     if (!this.#isExpected(row, from, packet) || !this.#holds(expected + DATAGRAM.bytes, packet)) return false;

@@ -7,7 +7,10 @@ export interface Heartbeats {
   readonly board: HeartbeatTable;
   /** The clock of the engines, in whole ms. */
   now(): number;
-  /** See HeartbeatTable.tend(). It is repeated until endSilence() has been called for each overdue row. */
+  /**
+   * Called for an alarm of HeartbeatTable.tend(). The call is repeated until endSilence() has been called for each
+   * overdue row.
+   */
   alarm(): void;
 }
 

@@ -5,13 +5,13 @@ export interface NativeUdpSocket {
   port(): number;
   /** Receives a batch into the ring (udp-layout.ts). Returns the count, or -errno. */
   receive(ring: Uint8Array): number;
-  /** Returns `failed * 65536 + taken`. */
+  /** Sends `count` datagrams. Returns `failed * 65536 + taken`. */
   send(memory: Uint8Array, count: number): number;
   /** Reads refusals from the error queue into the ring, as descriptors. Returns the count. */
   errors(ring: Uint8Array): number;
-  /** With 1, also reports when sending is possible. */
+  /** With `writable` 1, the socket also reports when sending is possible. */
   watch(writable: number): number;
-  /** Runs the heartbeat table in this memory (heartbeat-layout.ts). Only once. */
+  /** Runs the heartbeat table in this memory (heartbeat-layout.ts). Call it only once. */
   keepHeartbeats(memory: Uint8Array, rows: number, packetBytes: number, firstIp: number): void;
   /** Sets the heartbeat table's timer again. */
   planHeartbeats(): void;

@@ -48,7 +48,7 @@ export class NetTransport implements Transport {
   #streams: TcpEndpoint | undefined;
   #address: Address | undefined;
   #unrefed = false;
-  /** Only with node:dgram. */
+  /** The heartbeat table that this transport runs itself. It is set only with node:dgram. */
   #heartbeats: Heartbeats | undefined;
   #stopHeartbeats: (() => void) | undefined;
   #closing: Promise<void> | undefined;
@@ -127,7 +127,7 @@ export class NetTransport implements Transport {
   }
 
   /**
-   * From now on sends and takes the heartbeats of this heartbeat table, which has one row. The addon's socket also
+   * From now on sends and consumes the heartbeats of this heartbeat table, which has one row. The addon's socket also
    * handles common datagrams on the fast path. Call this after start().
    * @internal
    */

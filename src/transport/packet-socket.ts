@@ -55,8 +55,8 @@ export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 /** Maximum number of unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Datagrams are delivered in turns of about this many bytes. That is enough for a whole batch of small datagrams, and
- * small enough to keep each turn short, whatever they contain (docs/limits.md).
+ * Datagrams are delivered in groups of about this many bytes, one group per turn of the engine. That is enough for a
+ * whole batch of small datagrams, and small enough to keep each turn short, whatever they contain (docs/limits.md).
  */
 export const TURN_BYTES = 8 * 1024;
 /**

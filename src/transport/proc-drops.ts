@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Address } from '../util/address.ts';
 
-/** The tables of the system that have been read in this turn of the event loop. */
+/** The kernel's socket tables (from /proc) that have been read in this turn of the event loop. */
 const tables = new Map<string, ReadonlyMap<string, number>>();
 
 /**

@@ -1,6 +1,8 @@
 import type { Readable } from 'node:stream';
 
-/** After the streams were read for this many ms, the event loop continues with timers and datagrams. */
+/**
+ * The time budget for reading streams in one pass of the event loop, ms. After it, timers and datagrams get their turn.
+ */
 export const READ_MS = 5;
 
 /**
@@ -22,7 +24,7 @@ export class ReadPace {
     stream.on('data', (chunk: Buffer) => {
       this.#plan();
       if (stream !== this.#called && (this.#spentMs >= READ_MS || this.#waiting.length > 0)) {
-        // A stream does not report its end while it holds data.
+        // Put the chunk back: a stream does not report its end while it holds data.
         stream.pause().unshift(chunk);
         this.#waiting.push(stream);
         return;

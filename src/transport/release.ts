@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 
-/** For shorter chunks the call costs more than it saves. */
+/** The minimum size of a chunk that is released, bytes. For shorter chunks the call costs more than it saves. */
 const RELEASED_BYTES_MIN = 16 * 1024;
 
 const IS_NODE = !process.versions['bun'] && !process.versions['deno'];
@@ -9,7 +9,7 @@ let closedPort: MessagePort | undefined;
 
 /**
  * Frees the memory of a long chunk at once, and leaves it empty. Node allocates a buffer for each read, and V8 runs a
- * full garbage collection after about 12 MB of them. Node 20 can free one only by a transfer to a closed port.
+ * full garbage collection after about 12 MB of them. Node 20 can free a buffer only by a transfer to a closed port.
  */
 export function release({ buffer, length }: Uint8Array): void {
   if (!IS_NODE || length < RELEASED_BYTES_MIN || length !== buffer.byteLength) return;

@@ -6,12 +6,15 @@ import { formatIp, isLoopback } from '../util/address.ts';
  */
 export const STREAMS_ACCEPTED_MAX = 128;
 /**
- * Of these, this many are reserved for the hosts of members, so that unknown senders cannot keep members out.
+ * Of the accepted streams, this many are reserved for the hosts of members, so that unknown senders cannot keep members
+ * out.
  */
 export const STREAMS_FOR_MEMBERS = 32;
 /** Maximum number of streams from one host, so that a single host cannot keep all others out. */
 export const STREAMS_PER_HOST_MAX = 32;
-/** An IPv6 host has all addresses that begin with the same 64 bits. */
+/**
+ * The number of leading bytes that identify an IPv6 host. All addresses with the same first 64 bits count as one host.
+ */
 const HOST_BYTES = 8;
 
 /** What must be known about an open stream to choose which one to close. */
@@ -38,7 +41,7 @@ export class StreamSlots {
   readonly #isMember: ((ip: Uint8Array) => boolean) | undefined;
   /** Number of slots for unknown senders. */
   readonly #unknownSendersMax: number;
-  /** The oldest first. */
+  /** The slots in use, the oldest first. */
   readonly #slots = new Set<Slot>();
   readonly #perHost = new Map<string, number>();
   #nonMembers = 0;
@@ -55,8 +58,8 @@ export class StreamSlots {
   }
 
   /**
-   * Reserves a slot for a stream from this address, and closes another one if necessary. Call the returned
-   * function to release it; undefined when there is no slot.
+   * Reserves a slot for a stream from this address, and closes another one if necessary. Returns a function that
+   * releases the slot, or undefined when there is no slot.
    */
   open(ip: Uint8Array, occupant: Occupant): (() => void) | undefined {
     const slot = { host: hostOf(ip), isMember: this.#isMember?.(ip) === true, occupant };

@@ -20,12 +20,12 @@ const STREAM_UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 export interface TcpOptions {
   /** A stream on which no byte moves for this long fails with ERR_STREAM_TIMEOUT. Default 10,000. */
   readonly idleTimeoutMs?: number | undefined;
-  /** Default STREAMS_ACCEPTED_MAX. */
+  /** Maximum number of streams that others can have open to us. Default STREAMS_ACCEPTED_MAX. */
   readonly streamsAcceptedMax?: number | undefined;
   /**
-   * Maximum number of streams that one host may have open to us. A host is an IPv4 address, or all addresses
-   * that share 64 bits of IPv6. Default STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because
-   * whole clusters run on one machine. A number given here is valid for them too.
+   * Maximum number of streams that one host may have open to us. A host is an IPv4 address, or all addresses that share
+   * 64 bits of IPv6. Default STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because whole clusters run
+   * on one machine. A number given here applies to loopback addresses too.
    */
   readonly streamsPerHostMax?: number | undefined;
 }
@@ -40,12 +40,12 @@ export interface TcpHandlers {
   stream(connection: StreamConnection): void;
   /** True when a member has this IP address. Some streams are reserved for members. */
   isMember?(ip: Uint8Array): boolean;
-  /** A stream could not be accepted. The endpoint continues to listen. */
+  /** Called when a stream could not be accepted. The endpoint continues to listen. */
   fault?(error: Error): void;
 }
 
 const IDLE_TIMEOUT_MS = 10_000;
-/** A NAT forgets an idle connection after a minute or more, and notifies neither side. */
+/** The TCP keepalive delay, ms. A NAT forgets an idle connection after a minute or more, and notifies neither side. */
 const KEEPALIVE_MS = 30_000;
 
 /**
@@ -82,7 +82,7 @@ export class TcpEndpoint {
       this.#server.listen({ host: formatIp(bind.ip), port: bind.port, exclusive: true }, () => {
         this.#server.off('error', fail);
         this.#server.on('error', (error) => {
-          // For example too many open files. The server continues to listen.
+          // An error such as too many open files. The server continues to listen.
           if (this.#closing === undefined) this.#handlers.fault?.(error);
         });
         const bound = this.#server.address();
@@ -150,7 +150,7 @@ export class TcpEndpoint {
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       for (const stream of this.#open) stream.destroy();
-      // Also called, with an error, when the server was not listening.
+      // The callback also runs, with an error, when the server was not listening.
       this.#server.close(() => resolve());
     });
     return this.#closing;
@@ -203,7 +203,7 @@ export class TcpEndpoint {
 class NetStream implements StreamConnection {
   readonly remote: Address;
   error: Error | undefined;
-  /** Only an accepted stream has a slot. */
+  /** Releases the stream's slot in StreamSlots. Only an accepted stream has a slot. */
   releaseSlot: (() => void) | undefined;
   readonly #socket: Socket;
   readonly #pace: ReadPace;
@@ -284,10 +284,10 @@ class NetStream implements StreamConnection {
 
   detach(): number | undefined {
     const socket = this.#socket as Socket & { readonly _handle?: { readonly fd?: number } | null };
-    // Bytes that wait in either direction would be lost or overtaken.
+    // Do not detach while bytes wait in either direction, because they would be lost or overtaken.
     if (!this.isFlushed || socket.readableLength > 0 || socket.destroyed) return undefined;
     const fd = duplicateDescriptor(socket._handle?.fd ?? -1);
-    // end() would shut the connection down, for both descriptors.
+    // Use destroy(), because end() would shut the connection down for the duplicated descriptor too.
     if (fd !== undefined) socket.destroy();
     return fd;
   }

@@ -53,7 +53,8 @@ export interface TransportStats {
   /** Streams that other sides opened and this side accepted. */
   streamsAccepted: number;
   /**
-   * Streams that were refused, or closed for others, because too many were open, in total or from one host.
+   * Streams that were refused, or closed to make room for others, because too many were open, in total or from one
+   * host.
    */
   streamsRefused: number;
 }

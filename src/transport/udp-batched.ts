@@ -106,7 +106,7 @@ export class BatchedSocket implements PacketSocket {
     return this.#stats;
   }
 
-  /** True while the rest of a batch waits for its pass. The socket is not read meanwhile. */
+  /** True while the rest of a batch waits for the next delivery pass. The socket is not read meanwhile. */
   get hasUndelivered(): boolean {
     return this.#delivered < this.#received;
   }
@@ -155,7 +155,7 @@ export class BatchedSocket implements PacketSocket {
     view.setUint32(at + DESCRIPTOR.length, bytes.length, true);
     view.setUint16(at + DESCRIPTOR.peerPort, to.port, true);
     view.setUint8(at + DESCRIPTOR.peerIpLength, to.ip.length);
-    // For four bytes set() is the slower way.
+    // Write an IPv4 address as one word, because set() is slower for four bytes.
     if (to.ip.length === 4) view.setInt32(at + DESCRIPTOR.peerIp, v4Word(to.ip, 0));
     else this.#out.set(to.ip, at + DESCRIPTOR.peerIp);
     view.setInt32(at + DESCRIPTOR.localIp, sourceIp?.length === 4 ? v4Word(sourceIp, 0) : 0);
@@ -236,13 +236,13 @@ export class BatchedSocket implements PacketSocket {
       this.flush();
       if (!this.#blocked) this.#socket?.watch(0);
     }
-    // The rest of a batch already waits for its pass.
+    // Do not read while the rest of a batch waits for the next delivery pass.
     if ((bits & EVENT.readable) !== 0 && !this.hasUndelivered) this.#drain(true);
   }
 
   /**
-   * An alarm runs outside the timer phase. The libuv of Node 20 stays in that phase as long as any timer is due. Under
-   * overload the next timer is always due when a turn ends, so no socket would be read again.
+   * Schedules the alarm outside libuv's timer phase. The libuv of Node 20 stays in that phase as long as any timer is
+   * due. Under overload the next timer is always due when a turn ends, so no socket would be read again.
    */
   #planAlarm(): void {
     if (this.#isAlarmPlanned) return;
@@ -254,8 +254,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Delivers the received datagrams in turns, for as long as one pass may take. `isPolled`: the event loop
-   * has just reported the socket.
+   * Delivers the received datagrams in turns, for at most PASS_MS. `isPolled` is true when the event loop has just
+   * reported the socket.
    */
   #drain(isPolled: boolean): void {
     const endMs = performance.now() + PASS_MS;
@@ -295,7 +295,7 @@ export class BatchedSocket implements PacketSocket {
     return count > 0;
   }
 
-  /** Returns the number of datagrams. */
+  /** Delivers the datagrams of one turn, and returns their number. */
   #deliverTurn(): number {
     const first = this.#delivered;
     const ring = this.#ring as Ring;
@@ -366,7 +366,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   #growOut(needed: number): void {
-    // Never more than one batch of the largest datagrams: 4 MiB, doubled.
+    // Growth is bounded: the buffer never has to hold more than one batch of the largest datagrams, which is 4 MiB
+    // before the doubling.
     let length = this.#out.length;
     while (length < needed) length *= 2;
     const bigger = new Uint8Array(length);

@@ -135,7 +135,7 @@ export class DgramSocket implements PacketSocket {
     if (this.#waiting.push({ from, bytes }) === 1) setImmediate(() => this.#deliver());
   }
 
-  /** Delivers the received datagrams in turns, for as long as one pass may take. */
+  /** Delivers the received datagrams in turns, for at most PASS_MS. */
   #deliver(): void {
     const endMs = performance.now() + PASS_MS;
     let done = 0;

@@ -17,7 +17,7 @@ export const DESCRIPTOR_FLAG = {
   taken: 4,
   /** The engine has to act on a datagram that the addon has handled. */
   updates: 8,
-  /** The addon has decrypted it. `result` bytes of content follow it in its slot. */
+  /** The addon has decrypted the datagram. Its content, `result` bytes long, follows it in its slot. */
   opened: 16,
 } as const;
 

@@ -4,14 +4,14 @@ import type { AlarmStats } from './alarm-stats.ts';
 import type { WarningCode } from './errors.ts';
 
 /**
- * Key of an internal option of a host and of a call. With it, data and answers are strings, which avoids a copy
- * into a new buffer, the largest cost of a small call.
+ * The key of an internal option that actors pass to a host and to a call. With this option, data and answers are
+ * strings. That avoids a copy into a new buffer, which is the largest cost of a small call.
  */
 export const ACTOR_HOOKS: unique symbol = Symbol.for('hearsay.shards.actorHooks');
 /** An answer that says: the call did not run, and its caller should look for the owner again. */
 export const REDIRECT: unique symbol = Symbol.for('hearsay.shards.redirect');
 
-/** The option of a call. */
+/** The value of the ACTOR_HOOKS option of a call. */
 export interface CallHooks {
   /** Names the call in errors. */
   describe(key: string): string;
@@ -19,24 +19,24 @@ export interface CallHooks {
   decode(answer: string, key: string): unknown;
 }
 
-/** The option of a host. `Shard` is the result of `gain`. */
+/** The value of the ACTOR_HOOKS option of a host. `Shard` is the result of `gain`. */
 export interface HostHooks<Shard = unknown> {
   /** Called once, while the host is created. */
   attach(port: HostPort): void;
-  /** undefined without alarms. */
+  /** The statistics of the host's alarms; undefined when it has no alarms. */
   alarmStats(): AlarmStats | undefined;
-  /** Absent without a store. */
+  /** The hooks of the store; absent when the host has no store. */
   readonly store?: {
     /** Called once, while the host is created. */
     attach(port: StorePort): void;
-    /** Whether the store works. It is probed unless that is known. */
+    /** Returns whether the store works. The store is probed unless the answer is already known. */
     check(): boolean | Promise<boolean>;
   };
   /** Names a call in warnings. */
   describe(key: string, data: string): string;
   /** The shard is about to close, so the calls that have not begun should be redirected. */
   release(shard: Shard): void;
-  /** Another host has served the shard too. */
+  /** Called when another host has served the shard too. */
   distrust(shard: Shard): void;
   /** The number of actors in what `lose` has returned. */
   countActors(state: Uint8Array): number;
@@ -54,7 +54,7 @@ export interface HostPort {
 
 /** How the store of a host reports to its shards. */
 export interface StorePort {
-  /** Never resolves once the cluster has stopped. */
+  /** Resolves after `ms`. It never resolves once the cluster has stopped. */
   pause(ms: number): Promise<void>;
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;

@@ -1,7 +1,7 @@
 import { textOf } from './bytes.ts';
 
 const EMPTY = new Uint8Array(0);
-/** Converts floats. A DataView per message would cost more than the message. */
+/** A shared DataView for converting floats. Creating one per message would cost more than the message. */
 const scratch = new DataView(new ArrayBuffer(8));
 
 /**
@@ -19,7 +19,7 @@ export class ByteReader<Why extends string = never> {
     this.refused = undefined;
   }
 
-  /** No read has failed. */
+  /** True while no read has failed. */
   get ok(): boolean {
     return this.refused === undefined;
   }
@@ -79,7 +79,7 @@ export class ByteReader<Why extends string = never> {
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
-  /** A view, not a copy. */
+  /** Reads `length` bytes, as a view and not a copy. */
   bytes(length: number): Uint8Array {
     return this.skip(length) ? this.source.subarray(this.at - length, this.at) : EMPTY;
   }
@@ -93,7 +93,7 @@ export class ByteReader<Why extends string = never> {
     return this.bytes(this.left);
   }
 
-  /** Returns false after a failure. */
+  /** Skips `length` bytes. Returns false after a failure. */
   skip(length: number): boolean {
     if (this.refused !== undefined) return false;
     if (length > this.source.length - this.at) {
@@ -105,8 +105,8 @@ export class ByteReader<Why extends string = never> {
   }
 
   /**
-   * The count of items that take at least `bytesEach` bytes each. A count that the message is too short for
-   * is refused, so that a sender cannot cause a large allocation.
+   * Reads the count of a list of items that take at least `bytesEach` bytes each. A count that the message is too short
+   * for is refused, so that a sender cannot cause a large allocation.
    */
   count(bytesEach: number): number {
     const count = this.varint();

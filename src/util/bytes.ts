@@ -1,4 +1,7 @@
-/** By default it would drop U+FEFF at the start, and two different texts would come back as one. */
+/**
+ * Keep a byte order mark. By default the decoder would drop U+FEFF at the start, and two different texts would decode
+ * as the same one.
+ */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
 
@@ -42,12 +45,13 @@ export function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
-/** Maximum number of arguments of one call. */
+/** The maximum number of arguments that latin1() passes in one call. */
 const LATIN1_CHUNK = 8192;
 
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  // Appending single characters would make a rope, which is flattened at its first use as a key.
+  // Collect the codes first. Appending single characters would make a V8 rope, which is flattened at its first use as a
+  // key.
   const codes = new Array<number>(Math.max(0, Math.min(end - start, LATIN1_CHUNK)));
   for (let i = 0; i < codes.length; i++) codes[i] = bytes[start + i] as number;
   const text = String.fromCharCode(...codes);
@@ -106,8 +110,8 @@ export function fromHex(hex: string): Uint8Array {
 export const COPIED_BYTES_MAX = 2 * 1048576;
 
 /**
- * A part of a received message that may be kept. A short part is copied, so that it does not keep the whole
- * message in memory. A long part can only come from a stream, whose memory nobody writes to again.
+ * Returns a part of a received message in a form that the caller may keep. A short part is copied, so that it does not
+ * keep the whole message in memory. A long part can only come from a stream, whose memory nobody writes to again.
  */
 export function keepable(part: Uint8Array): Uint8Array {
   return part.length > COPIED_BYTES_MAX ? part : part.slice();

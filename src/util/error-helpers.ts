@@ -1,4 +1,4 @@
-// Separate from errors.ts, which the package's other entry points import from the main one.
+// These helpers are separate from errors.ts, which the package's other entry points import from the main entry point.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

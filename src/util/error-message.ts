@@ -1,4 +1,5 @@
-// No imports: every command uses this, and errors.ts would make it load the library.
+// This file has no imports, because every CLI command uses it, and importing errors.ts would make the command load the
+// library.
 
 /** The message of whatever was thrown. */
 export function errorMessage(error: unknown): string {

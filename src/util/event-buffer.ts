@@ -3,7 +3,7 @@ import { Fifo } from './fifo.ts';
 /** Default for `capacityBytes`. */
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 
-/** @internal What a buffer needs to tell a slow consumer from one that has not had its turn yet. */
+/** @internal What a buffer needs to distinguish a slow consumer from one that has not had a chance to run yet. */
 export interface Consumer {
   /** Calls `run` after the consumer's promises have settled. */
   soon(run: () => void): void;
@@ -25,9 +25,12 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #onClose: () => void;
   #waiting: ((result: IteratorResult<T>) => void)[] = [];
   #closed = false;
-  /** 'ready': the consumer has taken all entries since it last fell behind. 'burst': they exceed the capacity. */
+  /**
+   * 'ready': the consumer has taken all entries since it last fell behind. 'burst': the consumer was ready, but a burst
+   * of entries now exceeds the capacity.
+   */
   #pace: 'behind' | 'ready' | 'burst' = 'behind';
-  /** @internal Without it, a burst gets no more room. */
+  /** @internal The consumer's hooks. Without them, the buffer does not grow beyond its capacity during a burst. */
   consumer: Consumer | undefined;
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
@@ -45,7 +48,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     this.#onClose = onClose;
   }
 
-  /** @internal For the producer. */
+  /** @internal Adds an entry. Only the producer calls it. */
   push(item: T): void {
     if (this.#closed) return;
     const waiter = this.#waiting.shift();

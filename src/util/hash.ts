@@ -8,7 +8,7 @@ export function hash32(start: number, text: string): number {
   return hash;
 }
 
-/** The same over bytes. */
+/** Like hash32(), for bytes. */
 export function hashBytes(start: number, bytes: Uint8Array, from = 0, end = bytes.length): number {
   let hash = start;
   for (let i = from; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);

@@ -1,11 +1,13 @@
 import { describeText } from './printable.ts';
 
-/** For longer keys we do not search for the intended one. */
+/** The maximum length of a key for which we search for the intended spelling. */
 const KEY_CHARACTERS_MAX = 60;
 /** Keys with at least this many equal characters at the beginning count as a misspelling of each other. */
 const PREFIX_CHARACTERS = 3;
 const DISTANCE_MAX = 2;
-/** What the agent, Serf, Consul and memberlist call our options and events, without case and separators. */
+/**
+ * The names that the agent, Serf, Consul and memberlist use for our options and events, ignoring case and separators.
+ */
 const SYNONYMS: Readonly<Record<string, RegExp>> = {
   seeds: /^((retry|start)?join|peers|seednodes)$/,
   name: /^node(name)?$/,
@@ -18,8 +20,8 @@ const SYNONYMS: Readonly<Record<string, RegExp>> = {
 };
 
 /**
- * Describes unknown keys, each with the key that was probably intended. `elsewhere` are keys of another
- * object, with its name in front.
+ * Describes unknown keys, each with the key that was probably intended. `elsewhere` lists the keys of another object,
+ * each prefixed with that object's name.
  */
 export function unknownKeys(
   prefix: string,

@@ -1,7 +1,7 @@
 /** One argument, as Node splits NODE_OPTIONS: at spaces outside of double quotes. */
 const ARGUMENT = /(?:"(?:\\.|[^"\\])*"|[^ "])+/g;
 const PRELOAD = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/;
-/** With Yarn Plug'n'Play, packages cannot be read without these. */
+/** Matches the loader hooks of Yarn Plug'n'Play, without which packages cannot be read. */
 const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
 /**
  * The options that matter to our threads: how modules and names are resolved, what is permitted, and how faults show.
@@ -14,8 +14,8 @@ const PER_THREAD =
 type Environment = Record<string, string | undefined>;
 
 /**
- * The options for one of our worker threads. The application's preloads would run again there, and fail when
- * they open a port or call chdir().
+ * Returns the Node options for one of our worker threads. By default it omits the application's preloads, which would
+ * run again there, and fail when they open a port or call chdir().
  */
 export function workerOptions(env: Environment, keepsPreloads = false): { execArgv: string[]; env: Environment } {
   const options: { readonly name: string; text: string }[] = [];

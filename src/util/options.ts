@@ -1,5 +1,5 @@
-// Options of the library often come from variables and files, so they may be text: '8080', 'true', '1m30s',
-// 'a,b'. A form converts the text that it can read. The caller's checks judge the result.
+// Options of the library often come from variables and files, so they may be text: '8080', 'true', '1m30s', 'a,b'. A
+// "form" is a converter for one option: it converts the text if it can parse it. The caller then validates the result.
 import { emitWarning } from 'node:process';
 import type { WarningCode } from './errors.ts';
 import { unknownKeys } from './misspelling.ts';
@@ -16,16 +16,19 @@ export type Overrides<T> = { [K in keyof T]?: T[K] | undefined };
 /** Options after their defaults were filled in. */
 export type Resolved<T> = { [K in keyof T]-?: Exclude<T[K], undefined> };
 
-/** Keys may come from data, so the memory of warnings is bounded. */
+/** The maximum number of remembered warnings. It is bounded because option keys may come from data. */
 const WARNED_MAX = 256;
 const warned = new Set<string>();
 
 export const AS_IS: Form = (value) => value;
 export const NUMBER = fromText(parseNumber);
 export const BOOLEAN = fromText(parseBoolean);
-/** For options whose name ends with `Ms`: there a bare number has a unit. */
+/** The form for options whose name ends with `Ms`. The name gives the unit, so a bare number is accepted. */
 export const MS = fromText((text) => parseNumber(text) ?? parseDuration(text));
-/** An empty text stays an error: a variable that is empty by mistake must not turn off encryption. */
+/**
+ * The form for lists. An empty text stays an error, because a variable that is empty by mistake must not turn off
+ * encryption.
+ */
 export const LIST = fromText((text) => (parseList(text).length > 0 ? parseList(text) : undefined));
 export const PAIRS = fromText((text) => {
   const pairs = parsePairs(text);
@@ -53,8 +56,8 @@ export function converted<T>(options: T, forms: Readonly<Record<string, Form>>):
 }
 
 /**
- * converted(), for a method that must not throw at an unknown option because an earlier release accepted such calls. It
- * warns instead, once for each method and option.
+ * Like converted(), for a method that must not throw at an unknown option because an earlier release accepted such
+ * calls. It warns instead, once for each method and option.
  */
 export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options === 'object') {
@@ -78,7 +81,7 @@ function fromText(parse: (text: string) => unknown): Form {
   return (value) => (typeof value === 'string' ? (parse(value) ?? value) : value);
 }
 
-/** `key` is undefined when the options are no object. */
+/** Warns of an unknown option. `key` is undefined when the options are not an object. */
 function warnOfOption(method: string, forms: object, key: string | undefined): void {
   warnOnce('HEARSAY_UNKNOWN_OPTION', `${method} ${key}`, () => {
     const known = Object.keys(forms);

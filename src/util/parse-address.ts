@@ -1,4 +1,5 @@
-// Separate from address.ts, so that commands can use that file without loading the library for its error class.
+// This file is separate from address.ts, so that CLI commands can use address.ts without loading the library for its
+// error class.
 import { type Address, parseIp } from './address.ts';
 import { HearsayError } from './errors.ts';
 

@@ -25,7 +25,7 @@ export class PrefixIndex<T> {
       if (length <= key.length) byPrefix.get(key.slice(0, length))?.forEach(visit);
   }
 
-  /** A new array. */
+  /** All items, in a new array. */
   all(): T[] {
     return [...this.#byLength.values()].flatMap((byPrefix) => [...byPrefix.values()].flatMap((items) => [...items]));
   }

@@ -9,7 +9,7 @@ export function chooseByKey<T>(key: string, items: Iterable<T>, nameOf: (item: T
   return new Rendezvous(items, nameOf).choose(key, count);
 }
 
-/** For many keys and the same names. */
+/** Like chooseByKey(), for many keys and the same names. */
 export class Rendezvous<T> {
   readonly #items: { readonly item: T; readonly name: string; readonly hash: number }[] = [];
 
@@ -38,7 +38,7 @@ export class Rendezvous<T> {
   }
 }
 
-/** Similar names get very different hashes. u32. */
+/** A u32 hash in which similar names get very different values. */
 export function hashOf(text: string): number {
   return mixBits(hash32(HASH_START, text));
 }

@@ -3,7 +3,7 @@ import { COPIED_BYTES_MAX } from './bytes.ts';
 /** Work that may take longer than one turn of the event loop. It pauses at each `yield`. */
 export type SlicedTask<T> = Generator<undefined, T, undefined>;
 
-/** Does all of it in this turn. */
+/** Runs a SlicedTask to its end without pausing. */
 export function atOnce<T>(work: SlicedTask<T>): T {
   let step = work.next();
   while (!step.done) step = work.next();

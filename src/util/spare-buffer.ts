@@ -5,7 +5,7 @@
 export class SpareBuffer {
   #spare: ArrayBufferLike | undefined;
 
-  /** Memory with any content. It is new when the buffer is taken or too short. */
+  /** Returns uninitialized memory: the spare buffer, or a new one when the spare is in use or too short. */
   take(length: number): Uint8Array {
     const spare = this.#spare;
     if (!spare || spare.byteLength < length) return new Uint8Array(length);
@@ -13,7 +13,7 @@ export class SpareBuffer {
     return new Uint8Array(spare, 0, length);
   }
 
-  /** `bytes` came from take(), and nobody uses them any more. The longest buffer is kept. */
+  /** Gives back `bytes`, which came from take() and are no longer used. The longest buffer is kept. */
   giveBack({ buffer }: Uint8Array): void {
     if (buffer.byteLength > (this.#spare?.byteLength ?? 0)) this.#spare = buffer;
   }

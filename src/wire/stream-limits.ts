@@ -2,21 +2,21 @@
  * Limits for a stream. The first four are memberlist's (§2), the others are ours (docs/internals/wire.md §6).
  */
 export interface StreamLimits {
-  /** Encrypted frame, from the version byte to the tag. */
+  /** The maximum size of an encrypted frame, from the version byte to the tag. */
   readonly frameBytes: number;
-  /** Message after decompression. */
+  /** The maximum size of a message after decompression. */
   readonly decompressedBytes: number;
-  /** Node states in one push/pull. */
+  /** The maximum number of node states in one push/pull. */
   readonly nodes: number;
-  /** Fewest bytes per node state, on average. The names of its fields alone take 40. */
+  /** The minimum average size of a node state, bytes. The names of its fields alone take 40. */
   readonly nodeBytesMin: number;
-  /** User state of a push/pull, and payload of a user message. */
+  /** The maximum size of the user state of a push/pull, and of the payload of a user message. */
   readonly userBytes: number;
-  /** Compress message on a plain stream. */
+  /** The maximum size of a compress message on a plain stream. */
   readonly compressedBytes: number;
-  /** All node states of a push/pull on a plain stream. */
+  /** The maximum total size of the node states of a push/pull on a plain stream. */
   readonly statesBytes: number;
-  /** One node state, one header, one ping, ack or error. */
+  /** The maximum size of one node state, header, ping, ack or error. */
   readonly valueBytes: number;
 }
 

@@ -31,7 +31,7 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
 const FRAME_HEADER_BYTES = 5;
 /** The chunk that contains the end of a message may have up to this many further bytes. */
 const CHUNK_BYTES = 128 * 1024;
-/** Allocated but unwritten capacity counts as held memory, divided by this number. */
+/** Capacity that is allocated but not yet written counts as held memory at 1 / UNWRITTEN_SHARE of its size. */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 
@@ -59,14 +59,14 @@ export class StreamSeal {
   }
 
   /**
-   * The same as a job when the message is too large for one turn. Run the job elsewhere and continue with
-   * wrapPacked().
+   * Returns the work of pack() as a job when the message is too large for one turn. Run the job elsewhere and continue
+   * with wrapPacked().
    */
   packJob(message: Uint8Array): PackJob | undefined {
     return this.#isPacked(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
   }
 
-  /** A delta push-pull is packed already: LZW would make it longer. */
+  /** True for a message that is packed already, such as a delta push-pull. LZW would make it longer. */
   #isPacked(message: Uint8Array): boolean {
     return this.options.compression && message[0] !== MESSAGE.sync;
   }
@@ -153,7 +153,7 @@ export class StreamReader {
   #phase: number;
   #bytes = NONE;
   #end = 0;
-  /** Where the current layer starts. */
+  /** The offset at which the current layer of wrapping starts. */
   #at = 0;
   #scan: BodyScan | undefined;
   /** The encrypted frame that is arriving. */

@@ -20,7 +20,10 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  * and left rows are not items. Step 2 carries the acceptor's key.
  */
 
-/** In version 2 rows may contain the start of their member. An answer has the version of its request. */
+/**
+ * The versions of the format. In version 2, rows may contain their member's start time. An answer has the version of
+ * its request.
+ */
 export const SYNC_VERSION = { plain: 1, withStarts: 2 } as const;
 export const SYNC_HEADER_BYTES = 5;
 /** At most this many bytes follow the header. */
@@ -40,11 +43,11 @@ export const SYNC_PART = {
   rows: 4,
   /** Name halves of items that the sender lacks. */
   wants: 8,
-  /** These are all rows of the sender. It wants every row that it does not have. No bytes. */
+  /** A flag without bytes: the message has all rows of the sender, which wants every row that it does not have. */
   wantsAll: 16,
   /** The state that the application adds (localState). */
   userState: 32,
-  /** The sender closes now; no bytes. */
+  /** A flag without bytes: the sender closes the stream now. */
   last: 64,
 } as const;
 
@@ -69,7 +72,7 @@ export interface SyncMessage {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** The values of a message in the first version without any parts. */
+/** The field values of a version 1 message that has no parts. */
 export const EMPTY_PARTS = {
   version: SYNC_VERSION.plain,
   cells: 0,
@@ -228,8 +231,8 @@ export function rowsIn(blocks: readonly Uint8Array[]): number {
 }
 
 /**
- * Reads the head of a block of rows, so that its reader can allocate: the number of rows, and the bytes of
- * names and addresses. Or -REJECT.
+ * Reads the head of a block of rows, so that its reader can allocate memory. Returns the number of rows and the bytes
+ * of names and addresses, or -REJECT.
  */
 export function blockNeeds(block: Uint8Array): { readonly rows: number; readonly textBytes: number } | number {
   const input: Reader = new ByteReader(block, 4);

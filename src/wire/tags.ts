@@ -18,7 +18,7 @@ export function encodeTags(tags: Tags): Uint8Array {
 }
 
 /**
- * Decodes the tags that Serf would read from this metadata. Of damaged tags it returns those before the
+ * Decodes the tags that Serf would read from this metadata. If the encoding is damaged, it returns the tags before the
  * damage.
  */
 export function decodeTags(meta: Uint8Array): Tags {

@@ -28,7 +28,7 @@ export function zoneTags(name: string, startedS: number): Tags {
 
 /** Reads the zone from a member's metadata. Returns undefined when it has no valid one. */
 export function zoneOf(meta: Uint8Array): ZoneTags | undefined {
-  // Most members have no zone, and decoding their tags takes a hundred times as long.
+  // A quick check first: most members have no zone, and decoding their tags takes a hundred times as long.
   if (!meta.includes(LETTER_Z)) return undefined;
   let name: string | undefined;
   let started: string | undefined;

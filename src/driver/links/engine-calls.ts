@@ -3,7 +3,7 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { LinkKind } from '../../wire/link.ts';
 import { type LinkWorld, PeerLinks } from './peer-links.ts';
 
-/** A link of the engines closes after this time without a message, ms. Each open one costs keepalives. */
+/** A link between two engines closes after this time without a message, ms, because each open link costs keepalives. */
 export const ENGINE_LINK_IDLE_MS = 10_000;
 
 /** Links of one kind with both of their halves on the engine's thread, so that they never wait for the program. */

@@ -14,7 +14,10 @@ export interface Handover {
 
 export interface HandedLinksPort {
   readonly clock: Pick<Clock, 'after'>;
-  /** For the nonces and the kind of cipher. Each link brings its own keys. */
+  /**
+   * Returns the nonce source and the kind of cipher. The keys themselves are not used, because each link brings its
+   * own.
+   */
   keys(): LinkKeys;
   isStalled(member: string): boolean;
   toEngine(commands: readonly LinkCommand[]): void;
@@ -64,7 +67,7 @@ export class HandedLinks {
       emit: (event) => this.#events.push(event),
       reject: report,
       count: (out, back) => {
-        // The side that has dialled counts both directions.
+        // Only the side that has dialled counts the link's bytes, for both directions.
         if (id < 0) return;
         sent += out;
         received += back;
@@ -115,7 +118,10 @@ export class HandedLinks {
     this.#flush();
   }
 
-  /** Runs after a link has finished its step, so that a handler of the program cannot interrupt one. */
+  /**
+   * Delivers the queued events. It runs after a link has finished its step, so that a handler of the program cannot
+   * interrupt that step.
+   */
   #flush(): void {
     if (this.#commands.length > 0) {
       const commands = this.#commands;

@@ -11,14 +11,14 @@ import { ENGINE_LINK_IDLE_MS, EngineCalls } from './engine-calls.ts';
 import type { PeerLinks } from './peer-links.ts';
 
 /**
- * A message that the link has not taken within this time gets a stream of its own, ms. After a partition a new stream
+ * How long a message waits for its link, ms. After that it gets a stream of its own. After a partition a new stream
  * works sooner than one that TCP has backed off.
  */
 const LINK_WAIT_MS = 100;
 
 /**
- * Carries the reliable messages of layers. A lone message gets a stream of its own, which takes one round trip less than
- * a new link and leaves nothing open. Those that follow it to the same member share a link.
+ * Carries the reliable messages of layers. A lone message gets a stream of its own, which takes one round trip less
+ * than a new link and leaves nothing open. Further messages to the same member share a link.
  */
 export class LayerLinks {
   readonly #streams: NodeStreams;

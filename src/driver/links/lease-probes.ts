@@ -7,7 +7,7 @@ import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
 
 /**
- * If a probed member does not confirm, as after a crash, all members are probed this much later, ms. Half of the lease
+ * If a probed member does not confirm within this many ms, as after a crash, all members are probed. Half of the lease
  * is left by then.
  */
 const RETRY_MS = 200;
@@ -30,7 +30,10 @@ export class LeaseProbes {
   readonly #ends: EngineCalls;
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
-  /** The program's clock minus ours. The delay of a request can make it too small, which only shortens a lease. */
+  /**
+   * The program's clock minus ours. The delay of a LeaseRequest can make this offset too small, which only shortens a
+   * lease.
+   */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
 
@@ -89,7 +92,7 @@ export class LeaseProbes {
       if (!(outcome instanceof Uint8Array)) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
-      // Rescheduling now avoids a wake-up for the retry.
+      // Reschedule now, which avoids an unnecessary wake-up for the retry.
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {

@@ -20,7 +20,7 @@ export const TICK_MS = 1000;
 const KEEPALIVE_TICKS = 2;
 /** A side that respects its flow-control window never has this much waiting in the socket. */
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
-/** What a waiting record costs beside its bytes. It also bounds the number of small records. */
+/** The overhead that is counted for each waiting record, bytes. It also bounds the number of small records. */
 const RECORD_COST_BYTES = 16;
 const NO_BYTES = new Uint8Array(0);
 
@@ -36,7 +36,7 @@ export interface LinkSession {
   readonly theirNonce: Uint8Array;
   readonly sendKey: Uint8Array;
   readonly receiveKey: Uint8Array;
-  /** What has arrived behind the handshake. */
+  /** The bytes that have arrived after the handshake. */
   readonly unread: Uint8Array;
 }
 
@@ -49,7 +49,7 @@ export interface PeerLinkPort {
   readonly session?:
     | undefined
     | {
-        /** Returns true when another thread runs the link from now on. */
+        /** Hands the link over to another thread. Returns true when that thread runs the link from now on. */
         handOver(session: LinkSession): boolean;
         /** True while the other side's program is blocked. That program may be responsible for the keepalives. */
         isStalled(): boolean;
@@ -75,9 +75,9 @@ export class PeerLink {
   readonly #connection: LinkStream;
   readonly #port: PeerLinkPort;
   readonly #nonce: Uint8Array;
-  /** A link of requests during its handshake. */
+  /** The session so far, while a link of requests is in its handshake. */
   #session: Omit<LinkSession, 'unread'> | undefined;
-  /** The beginning of the acceptor's nonce. */
+  /** The bytes of the acceptor's nonce that have arrived so far. */
   #greeting: Uint8Array = NO_BYTES;
   #writer: RecordWriter | undefined;
   #reader: RecordReader | undefined;
@@ -86,7 +86,10 @@ export class PeerLink {
   /** Received bytes that the application's thread has not taken. */
   #untakenBytes = 0;
   #unsentBytes = 0;
-  /** Ticks, not ms, so that a pause of this process does not count against the other side. */
+  /**
+   * How long the other side has been silent. It counts ticks, not ms, so that a pause of this process does not count
+   * against the other side.
+   */
   #silentTicks = 0;
   #idleTicks = 0;
 
@@ -118,7 +121,7 @@ export class PeerLink {
     this.#take(unread);
   }
 
-  /** A key was removed from the keyring. */
+  /** Call this when a key was removed from the keyring. */
   expire(): void {
     if (!this.#port.session) return;
     if (this.#isOpen) this.#port.emit({ kind: 'expired', id: this.#opened.id });
@@ -132,7 +135,7 @@ export class PeerLink {
     this.#take(this.#reader ? chunk : this.#readNonce(chunk));
   }
 
-  /** The stream has ended. */
+  /** Call this when the stream has ended. */
   end(error: Error | undefined): void {
     this.#fail(error ? whyFailed(error) : 'it closed the link', false);
   }

@@ -11,9 +11,15 @@ import type { NodeWorld } from '../world.ts';
 import type { Handover } from './handed-links.ts';
 import { type LinkSession, type Opened, PeerLink, TICK_MS } from './peer-link.ts';
 
-/** A link may be silent for `tcpTimeoutMs`, but at least for two keepalive intervals. */
+/**
+ * The minimum number of silent ticks before a link is closed. A link may be silent for `tcpTimeoutMs`, but at least for
+ * two keepalive intervals.
+ */
 const SILENT_TICKS_MIN = 5;
-/** A link of requests also waits until the other side can have announced that its program is blocked. */
+/**
+ * The same minimum for a link of requests. It is higher, to give the other side time to announce that its program is
+ * blocked.
+ */
 const SESSION_TICKS_MIN = 10;
 
 /** The side that makes and answers the calls on the links. */
@@ -35,7 +41,7 @@ export class PeerLinks {
   readonly #links = new Map<number, PeerLink>();
   /** Ids of links that have no stream yet. */
   readonly #connecting = new Set<number>();
-  /** The addresses of the members at the links that were handed over and are not closed yet. */
+  /** For each link that was handed over and is not closed yet, the address of the member at its other end. */
   readonly #handed = new Map<number, Address>();
   readonly #stopFollowingKeys: (() => void) | undefined;
   #events: LinkEvent[] = [];
@@ -86,7 +92,7 @@ export class PeerLinks {
     return link;
   }
 
-  /** Hands over what has arrived. The streams end with the transport. */
+  /** Stops, and delivers the events that have arrived. The streams end with the transport. */
   stop(): void {
     this.#flush();
     this.#isStopped = true;
@@ -133,7 +139,7 @@ export class PeerLinks {
     const silentTicksMax = Math.max(ticksMin, engine.config.tcpTimeoutMs / TICK_MS);
     const handOver = (session: LinkSession): boolean => {
       if (this.#isStopped) return false;
-      // The owner may close it at once.
+      // Register the link before the handover, because the owner may close it at once.
       this.#handed.set(id, address);
       const isTaken = this.#owner.handOver?.({ opened, nonce, session, silentTicksMax }, connection) === true;
       (isTaken ? this.#links : this.#handed).delete(id);

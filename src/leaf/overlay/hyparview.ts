@@ -5,13 +5,13 @@ import { type Observation, PassiveView } from './passive-view.ts';
 
 /** The messages with which members maintain their views. */
 export type ViewMessage =
-  /** A newcomer has only our address. */
+  /** The request of a newcomer, which knows only our address. */
   | { readonly kind: 'join' }
   /** A random walk that finds neighbours for a newcomer. It has `steps` hops left. */
   | { readonly kind: 'walk'; readonly member: MemberRef; readonly steps: number }
   /** A request to become a neighbour. With `isUrgent`, the receiver accepts even if it must evict another neighbour. */
   | { readonly kind: 'ask'; readonly isUrgent: boolean }
-  /** `replaced` was evicted, and needs another neighbour. */
+  /** The answer to `ask`. `replaced` is the neighbour that was evicted for the asker, and needs another neighbour. */
   | { readonly kind: 'answer'; readonly isAccepted: boolean; readonly replaced?: MemberRef | undefined }
   /**
    * Ends the neighbour relation. `isLeaving`: the sender stops. `others` are candidates to replace it, the best first.
@@ -29,10 +29,10 @@ export type Loss = 'replaced' | 'left' | 'failed';
 
 export interface ViewPort {
   readonly self: MemberRef;
-  /** From 0 to below 1. */
+  /** A random number from 0 to below 1. */
   random(): number;
   send(to: MemberRef, message: ViewMessage): void;
-  /** A new neighbour. The link exists on both sides, or will within moments. */
+  /** Called for a new neighbour. The link exists on both sides, or will within moments. */
   up(nowMs: number, member: MemberRef): void;
   down(nowMs: number, member: MemberRef, loss: Loss): void;
   /** Counts a message that breaks the rules. */
@@ -42,18 +42,18 @@ export interface ViewPort {
 }
 
 export interface ViewSettings {
-  /** Neighbours. */
+  /** The size of the active view: the number of neighbours. */
   readonly active: number;
-  /** Other members that we know. */
+  /** The size of the passive view: the number of other members that we know. */
   readonly passive: number;
   /** Length of the random walks of shuffles and joins. */
   readonly steps: number;
-  /** With this many steps left, a newcomer gets into the passive view. */
+  /** A join's random walk adds the newcomer to the passive view of the member at which it has this many steps left. */
   readonly passiveSteps: number;
-  /** Neighbours and other members that a shuffle contains. */
+  /** How many neighbours, and how many members of the passive view, a shuffle contains. */
   readonly shuffleActive: number;
   readonly shufflePassive: number;
-  /** The first pause between two shuffles. Each one is twice as long as the last, up to the longest. */
+  /** The first pause between two shuffles. Each further pause is twice as long as the last, up to the longest. */
   readonly shuffleMs: number;
   readonly shuffleMsMax: number;
   /** Heartbeat interval, ms. A neighbour has failed after three silent intervals. */
@@ -75,15 +75,15 @@ export const VIEW_SETTINGS: ViewSettings = {
   answerMs: 1000,
 };
 
-/** A neighbour that was silent for so many heartbeats has failed. */
+/** A neighbour that was silent for this many heartbeats has failed. */
 const SILENT_HEARTBEATS = 3;
 /** Maximum number of our neighbours that requests from other members may replace per second. */
 export const REPLACED_PER_SECOND = 10;
-/** Lists of members that we send to others in a second. */
+/** The maximum number of member lists that we send to others per second. */
 export const LISTS_PER_SECOND = 20;
-/** Open requests for neighbours, as a multiple of the neighbours. */
+/** The maximum number of open neighbour requests, as a multiple of the size of the active view. */
 const ASKED_FACTOR = 2;
-/** After so many refusals we wait for the next shuffle. */
+/** After this many refusals we wait for the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
  * The fraction of shuffles in a large group that also go to a contact. It is small because one success merges two
@@ -92,7 +92,7 @@ const REFUSALS_MAX = 8;
 const OUTSIDE_SHARE = 0.1;
 /** Number of shuffle replies that we accept after a shuffle. An earlier reply may still be in flight. */
 const AWAITED_MAX = 2;
-/** Failed neighbours that we remember, because they may only have been cut off. */
+/** The number of failed neighbours that we remember, because they may only have been cut off. */
 const LOST_MAX = 8;
 
 interface Neighbour {
@@ -130,7 +130,7 @@ export class HyParView {
   readonly #refused = new Set<string>();
   /** What our last shuffle contained. */
   #given: readonly Observation[] = [];
-  /** Exchanges that we expect. */
+  /** The number of shuffle replies that we still expect. */
   #awaited = 0;
   #pauseMs: number;
   #shuffleAtMs = Number.POSITIVE_INFINITY;
@@ -188,7 +188,7 @@ export class HyParView {
     return true;
   }
 
-  /** The member cannot be reached. */
+  /** Call this when a member cannot be reached. */
   failed(nowMs: number, { name }: MemberRef): void {
     this.#asked = this.#asked.filter(({ member }) => member.name !== name);
     this.#passive.remove(name);
@@ -322,7 +322,7 @@ export class HyParView {
 
   #onHeartbeat(nowMs: number, from: MemberRef): void {
     if (this.#neighbourOf(from.name)) return;
-    // Either its answer to us or our last message to it was lost.
+    // The sender treats us as its neighbour, so either its answer to us or our last message to it was lost.
     if (this.#forgetAsked(from.name)) this.#add(nowMs, from);
     else this.#part(from, []);
   }
@@ -353,7 +353,7 @@ export class HyParView {
     if (outside && (isSmall || this.#port.random() < OUTSIDE_SHARE)) this.#exchange(nowMs, outside, 1);
   }
 
-  /** At a random time, so that members which started together do not act together. */
+  /** Plans the next shuffle at a random time, so that members which started together do not act together. */
   #planShuffle(nowMs: number): void {
     this.#shuffleAtMs = nowMs + this.#pauseMs * (0.5 + this.#port.random());
   }
@@ -372,7 +372,7 @@ export class HyParView {
     this.#port.send(to, { kind: 'shuffle', steps, others });
   }
 
-  /** Ourselves, some neighbours, and some others. */
+  /** A sample for a shuffle: ourselves, some neighbours, and some other members. */
   #members(nowMs: number): Observation[] {
     const { shuffleActive, shufflePassive } = this.#settings;
     const near = [...this.#neighbours];
@@ -424,8 +424,8 @@ export class HyParView {
   }
 
   /**
-   * Adds a neighbour. Returns the one that was evicted for it. `lonely` has just lost a neighbour in the same way, so
-   * these two are introduced to each other.
+   * Adds a neighbour. Returns the one that was evicted for it. `lonely` is a member that has just lost a neighbour in
+   * the same way, so it and the evicted one are introduced to each other.
    */
   #add(nowMs: number, member: MemberRef, lonely?: MemberRef): MemberRef | undefined {
     if (this.#neighbourOf(member.name)) return undefined;

@@ -7,11 +7,11 @@ export type PartialMessage = ViewMessage | TreeMessage;
 /** What a member with a partial view needs. */
 export interface PartialPort {
   readonly self: MemberRef;
-  /** From 0 to below 1. */
+  /** A random number from 0 to below 1. */
   random(): number;
   /** Sends a message in a packet, which may be lost. The name of a contact may be unknown (''). */
   send(to: MemberRef, message: PartialMessage): void;
-  /** A broadcast of another member. It comes once. */
+  /** Delivers a broadcast of another member. It is called once per broadcast. */
   deliver(nowMs: number, payload: Payload): void;
   /** Counts a message that breaks the rules. */
   refuse(): void;

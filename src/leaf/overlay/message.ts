@@ -47,10 +47,10 @@ const ID_BYTES = 8;
 const U8_MAX = 0xff;
 const U16_MAX = 0xffff;
 const SECOND_MS = 1000;
-/** Entries of longer lists are left out, so that the message fits in a packet. */
+/** The size limit of a list of entries, bytes. Further entries are left out, so that the message fits in a packet. */
 const ENTRIES_BYTES_MAX = 1100;
 
-/** `sender` is our name. We need not know our own address: the receiver sees it. */
+/** Encodes a message. `sender` is our name. We need not know our own address: the receiver sees it. */
 export function encodePartial(sender: string, message: PartialMessage): Uint8Array {
   const head = [Uint8Array.of(KINDS.indexOf(message.kind)), textField(sender)];
   return concatBytes([...head, ...fieldsOf(sender, message)]);

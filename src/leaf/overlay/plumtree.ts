@@ -5,7 +5,7 @@ import { Lateness } from './lateness.ts';
 /** A broadcast on its way. */
 export interface Payload {
   readonly id: string;
-  /** How often it was sent until it arrived here. */
+  /** The number of hops that the broadcast took to arrive here. */
   readonly hops: number;
   /** Time since its origin sent it, excluding network transit, ms. */
   readonly ageMs: number;
@@ -20,7 +20,7 @@ export type TreeMessage =
   | ({ readonly kind: 'payload' } & Payload)
   /** We have these messages. */
   | { readonly kind: 'have'; readonly messages: readonly Announcement[] }
-  /** Send me payloads from now on, and this one at once. '': none at once. */
+  /** Send me payloads from now on, and the message `id` at once. With `id` '' no message is requested. */
   | { readonly kind: 'graft'; readonly id: string }
   /** Send me only announcements from now on. */
   | { readonly kind: 'prune' };
@@ -34,34 +34,37 @@ export interface TreePort {
 }
 
 export interface TreeSettings {
-  /** Announcements wait so long for others, to share a packet. */
+  /** How long an announcement waits for further ones, so that they share a packet, ms. */
   readonly announceMs: number;
-  /** A neighbour that has a message this many hops earlier replaces the one that sent it. */
+  /**
+   * A neighbour that has a message at least this many hops earlier than our tree neighbour replaces that neighbour in
+   * the tree.
+   */
   readonly shorterBy: number;
 }
 
 export const TREE_SETTINGS: TreeSettings = { announceMs: 20, shorterBy: 3 };
 
-/** Older messages are not accepted. We remember ids for longer, so no message arrives twice. */
+/** The maximum age of an accepted message, ms. We remember ids for longer, so no message arrives twice. */
 export const MESSAGE_AGE_MS_MAX = 30_000;
 const ID_AGE_MS_MAX = 2 * MESSAGE_AGE_MS_MAX;
 export const IDS_MAX = 20_000;
-/** Bytes of payloads that we keep for others. */
+/** The maximum total size of the payloads that we keep for others, bytes. */
 export const KEPT_BYTES_MAX = 4 * 1048576;
-/** Announced messages that we lack. */
+/** The maximum number of announced messages that we track as missing. */
 export const MISSING_MAX = 1024;
-/** Announcements in one message. */
+/** The maximum number of announcements in one message. */
 export const ANNOUNCED_MAX = 64;
-/** How often we ask each member that has announced a message. */
+/** How many times we ask each member that has announced a message. */
 const ASKED_EACH = 2;
-/** Requests for payloads between two neighbours, in each direction. */
+/** The maximum number of payload requests per second between two neighbours, in each direction. */
 export const GRAFTS_PER_SECOND = 50;
 
 interface Link {
   readonly member: MemberRef;
-  /** It gets payloads. Others get announcements. */
+  /** True when this neighbour gets payloads. The others get only announcements. */
   isEager: boolean;
-  /** The neighbour's requests for payloads, and ours. */
+  /** The rate limits for the neighbour's payload requests, and for ours. */
   readonly grafts: Budget;
   readonly asked: Budget;
 }
@@ -77,7 +80,7 @@ interface Kept extends Payload {
 interface Missing {
   readonly announcedMs: number;
   dueMs: number;
-  /** The next member to ask comes first. */
+  /** The members that have announced the message. The next one to ask comes first. */
   announcers: { readonly name: string; readonly hops: number }[];
   /** Names of the members that we have asked for it. */
   readonly asked: string[];
@@ -101,9 +104,9 @@ export class Plumtree {
   /** Messages to announce. */
   #recent: Kept[] = [];
   #announceAtMs = Number.POSITIVE_INFINITY;
-  /** Not later than the first timer of a missing message. */
+  /** A lower bound on the time at which the first timer of a missing message is due. */
   #missingAtMs = Number.POSITIVE_INFINITY;
-  /** We have lost a neighbour that was linked to us in the tree. */
+  /** True when we have lost a neighbour that was linked to us in the tree. */
   #hasGap = false;
   /** Messages from before this time are ignored. */
   #startedMs: number | undefined;
@@ -122,7 +125,7 @@ export class Plumtree {
     return this.#links.get(name)?.isEager === true;
   }
 
-  /** A new neighbour. It may have missed what we have, so we announce that. */
+  /** Adds a new neighbour. It may have missed the messages that we have, so we announce them. */
   up(nowMs: number, member: MemberRef): void {
     this.#startedMs ??= nowMs;
     // The first message prunes the links to a tree. A later link joins the tree only to replace a lost one.
@@ -176,7 +179,8 @@ export class Plumtree {
       if (missing) {
         // A requested payload does not show how late it would have arrived unrequested.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
-        // A requested copy that is still on its way would make us prune its sender. Then we would lose both.
+        // Shorten the tree only if we have not requested the message. A requested copy that is still on its way would
+        // make us prune its sender too, and we would lose both links.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);
       }
     }
@@ -251,7 +255,7 @@ export class Plumtree {
     this.#port.send(member, { kind: 'have', messages });
   }
 
-  /** Asks for messages that should have come. Each time another announcer. */
+  /** Requests the messages that should have arrived by now, from a different announcer each time. */
   #askForMissing(nowMs: number): void {
     this.#missingAtMs = Number.POSITIVE_INFINITY;
     for (const [id, missing] of this.#missing) {
