@@ -161,7 +161,9 @@ export class AcceptedStream {
     return isProven(engine.config) || turn((nowMs) => engine.isMemberHost(nowMs, this.#connection.remote.ip));
   }
 
-  /** Sends an answer of limited size. For unknown senders, only our state may be much longer than their request. */
+  /**
+   * Sends an answer unless it is much longer than the request. For unknown senders, only our state may be that long.
+   */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);
     if (!isShort) this.#streams.engine.stats.answersRefused++;

@@ -7,8 +7,8 @@ import type { RejoinPort } from './rejoin-port.ts';
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
- * About this many members of a cluster take part in a quick round, and the next constant limits how many addresses of a
- * seed each of them asks.
+ * About this many members of a cluster take part in a quick round. Each of them asks at most this many addresses of a
+ * seed.
  */
 export const SEED_WATCHERS = 3;
 /**

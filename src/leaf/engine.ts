@@ -135,7 +135,7 @@ export class LeafEngine {
   #aloneMs: number | undefined;
   #isOver = false;
   #nowMs = 0;
-  /** After a late timer, timeouts are postponed until this time. */
+  /** Nothing is done before this time. It is set after a late timer, so that waiting answers are read first. */
   #patientMs = 0;
   /** When a core member first accepted us. */
   #startedMs: number | undefined;
@@ -411,8 +411,8 @@ export class LeafEngine {
     for (const [requestId, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
-      // The lost member may have run the request. A guide (a seed that only served to find core members) does not
-      // count: we detach from it while it still works, so it had the same result as the next core member.
+      // The member at this link may have run the request. A guide (a seed that only served to find core members) is an
+      // exception: we detach from it while it still works, so it had the same result as the next core member.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);

@@ -66,7 +66,10 @@ export class StreamSeal {
     return this.#isPacked(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
   }
 
-  /** True for a message that is packed already, such as a delta push-pull. LZW would make it longer. */
+  /**
+   * True when a message is to be compressed with LZW. A delta push-pull is not: its rows are packed already, so LZW
+   * would make it longer.
+   */
   #isPacked(message: Uint8Array): boolean {
     return this.options.compression && message[0] !== MESSAGE.sync;
   }
