@@ -53,7 +53,7 @@ export class Rejoiner {
     this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
   }
 
-  /** True once a member has failed. Until then, onEvent() does not need to be given joins. */
+  /** True while we remember a failed member. Otherwise onEvent() does not need to be given joins. */
   get hasFailed(): boolean {
     return this.#failed.size > 0;
   }

@@ -5,7 +5,7 @@
 export class SpareBuffer {
   #spare: ArrayBufferLike | undefined;
 
-  /** Returns uninitialized memory: the spare buffer, or a new one when the spare is in use or too short. */
+  /** Returns memory with arbitrary content: the spare buffer, or a new one when the spare is in use or too short. */
   take(length: number): Uint8Array {
     const spare = this.#spare;
     if (!spare || spare.byteLength < length) return new Uint8Array(length);

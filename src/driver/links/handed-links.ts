@@ -119,8 +119,8 @@ export class HandedLinks {
   }
 
   /**
-   * Delivers the queued events. It runs after a link has finished its step, so that a handler of the program cannot
-   * interrupt that step.
+   * Passes on the queued commands and events. It runs after a link has finished its step, so that a handler of the
+   * program cannot interrupt that step.
    */
   #flush(): void {
     if (this.#commands.length > 0) {

@@ -119,7 +119,7 @@ class Averagings implements Layer {
     if (one === undefined) return;
     if (kind === AVERAGE_KIND.answer) one.value -= value;
     else if (one.answer !== undefined) {
-      // Fail the run: without the members that refuse, the estimate would be too low.
+      // Fail the run. A member that refuses does not take part, so the estimate would be too low.
       this.#running.delete(key);
       one.answer(new Error('other members are averaging already; try again in a minute'));
     }

@@ -223,7 +223,7 @@ class ZoneWatch implements Layer {
     else if (link.isLost && nowMs - link.lostMs >= FORGET_MS) this.#zones.forget(zone);
   }
 
-  /** Handles a new link epoch: the zone can no longer be reached, or can be reached again. */
+  /** Starts a new link epoch, because the zone can no longer be reached, or can be reached again. */
   #linkEpoch(nowMs: number, zone: string, link: ZoneLink): void {
     const wasLost = link.isLost;
     link.setEpoch(nowMs, link.linkEpoch + 1);

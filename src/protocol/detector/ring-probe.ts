@@ -152,7 +152,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * True when this member may follow a failed one on the ring. A whole run of consecutive members may have failed, and
+   * True when a failed member may precede this one on the ring. A whole run of consecutive members may have failed, and
    * they are probed concurrently.
    */
   get #mayFollowFailure(): boolean {

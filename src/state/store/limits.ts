@@ -62,7 +62,7 @@ export function checkLimits(limits: Overrides<MapLimits> = {}): MapLimits {
   return checked;
 }
 
-/** Throws ERR_MAP_LIMIT when `length` exceeds `max`. */
+/** Throws ERR_MAP_LIMIT unless `length` is between 1 and `max`. */
 export function checkLength(what: string, length: number, max: number): void {
   if (length >= 1 && length <= max) return;
   throw new HearsayError(

@@ -463,7 +463,7 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * The latest generation of this node that has owned records, which is when that process opened the map by its own
+   * The latest generation under which `node` has owned records, which is when that process opened the map by its own
    * clock. 0 if there is none.
    */
   generationOfOwner(node: string): number {
