@@ -14,7 +14,7 @@ export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
 const REQUEST_COST_BYTES = 1024;
 /** Memory that all accepted links may hold. Above it the link that holds most is closed. */
 export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
-/** After a link could not be opened, requests to that member fail at once for this time, ms. */
+/** After a link could not be opened, requests to that member fail immediately for this many ms. */
 const REDIAL_MS = 50;
 /**
  * Messages and requests can also travel without a link. They are handed back to the caller when their link has not
@@ -22,7 +22,7 @@ const REDIAL_MS = 50;
  * used.
  */
 const LINK_TIMEOUT_MS = 1000;
-/** A link that has not opened after this time is dialled anew, which is sooner than TCP's backoff, ms. */
+/** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
 const SWEEP_MS = 250;
 /** The minimum time between two warnings, ms. */
@@ -122,7 +122,7 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
-    // Flush early. Otherwise, in a long turn of the event loop, the two sides would take turns being idle.
+    // Flush early. Otherwise, in a long turn of the event loop, each side would be idle while the other works.
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);

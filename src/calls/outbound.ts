@@ -37,7 +37,7 @@ export class Outbound extends Channel {
   readonly #wake: () => void;
   readonly #now: () => number;
   #lastId = 0;
-  /** The receipt that verify() waits for. */
+  /** The state of the receipt that verify() waits for. */
   #proof: 'due' | 'requested' | undefined;
 
   constructor(id: number, member: string, isForRequests: boolean, now: () => number, wake: (channel: Channel) => void) {

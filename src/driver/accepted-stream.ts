@@ -84,7 +84,7 @@ export class AcceptedStream {
     this.#isBegun = true;
     this.#received += chunk.length;
     this.#streams.read(this.#reader, chunk, (result) => this.#serve(result));
-    // The memory of a running job cannot be freed before it has finished.
+    // The memory of a running decode job cannot be freed before it has finished.
     if (!this.#isServing) this.#account.hold(this.#reader.heldBytes, this.#reader.isDeferred);
   }
 
@@ -153,8 +153,8 @@ export class AcceptedStream {
   }
 
   /**
-   * Only members, and senders with a key, may get all our rows in answer to the few bytes of a delta push-pull. This
-   * check scans all members.
+   * True when the sender is a member or has a key. Only such senders may get all our rows in answer to the few bytes of
+   * a delta push-pull. This check scans all members.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;

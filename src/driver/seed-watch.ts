@@ -32,7 +32,7 @@ const OTHERS_MS = 200;
 export interface ResolvedSeeds {
   /** The addresses, without our own: an exchange with ourselves would succeed but bring nothing. */
   readonly others: readonly Address[];
-  /** Other ports at which a seed without a port may listen. It is no problem when nobody answers there. */
+  /** Other ports at which a seed without a port may listen. No problem is reported when nobody answers there. */
   readonly neighbours?: readonly Address[];
   /** The number of addresses, including our own. */
   readonly found: number;
@@ -71,7 +71,7 @@ interface Round {
   readonly isThorough: boolean;
   /** The number of name resolutions and joins that have not ended. */
   open: number;
-  /** Addresses that wait for their turn. Silence at an optional one is no problem. */
+  /** The addresses that wait to be asked. No problem is reported when an optional address does not answer. */
   readonly queue: { readonly to: Address; readonly isOptional: boolean }[];
   /** How many more joins the round may start now. */
   credit: number;
@@ -189,7 +189,7 @@ export class SeedWatch {
 
   #again(isThorough: boolean): void {
     if (this.#hasLoss) {
-      // The member behind an alias may be the one that has gone, so each is asked once more.
+      // The member behind an alias may be the one that has gone, so ask each alias once more.
       for (const [address, count] of this.#answers) this.#answers.set(address, Math.min(count, ALIAS_ANSWERS - 1));
       this.#hasLoss = false;
     }
@@ -208,7 +208,7 @@ export class SeedWatch {
   #run(round: Round): void {
     round.open++;
     const seeds = [...new Set(this.#seeds.names)];
-    // Quick rounds begin at different seeds, so that dead ones do not use up each round.
+    // Begin each quick round at a random seed, so that dead seeds do not use up every round.
     if (!round.isThorough) seeds.push(...seeds.splice(0, this.#port.prng.below(seeds.length)));
     for (const seed of seeds) {
       if (this.#resolving.has(seed)) continue;

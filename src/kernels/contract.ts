@@ -16,7 +16,7 @@ export type Arena = ArrayBuffer | SharedArrayBuffer;
 /** The addon, or the TypeScript implementation. */
 export type BackendName = 'native' | 'js';
 
-/** Stands for a status that we do not know. */
+/** The value that stands for an unknown status. */
 export const STATUS_UNKNOWN = 255;
 
 /**

@@ -43,7 +43,7 @@ const SLACK_MS = 10_000;
 const ALONE_MS = 1000;
 const TOO_LARGE = `ERR_MESSAGE_TOO_LARGE broadcast: expected at most ${PAYLOAD_BYTES_MAX} bytes while no core member can be reached`;
 /**
- * When a timer is late by more than this, our process was busy and answers may be waiting in the socket, ms. Timeouts
+ * When a timer is more than this many ms late, our process was busy and answers may be waiting in the socket. Timeouts
  * are then postponed once, so that those answers are read first.
  */
 const LATE_MS = 200;
@@ -126,7 +126,7 @@ export class LeafEngine {
   #lastRequest = 0;
   /** The counter for the ids of our broadcasts. */
   #broadcasts = 0;
-  /** Ids of broadcasts that we may lack, and when we ask for them. */
+  /** The ids of broadcasts that we may lack, each with the time at which we request them. */
   #doubts: { readonly link: CoreLink; readonly ids: Uint8Array; readonly dueMs: number }[] = [];
   /** False until a core member has sent us a list of core members. Until then we attach to any one member. */
   #hasPlaces = false;
@@ -249,8 +249,9 @@ export class LeafEngine {
   }
 
   /**
-   * Sends a request to a core member, and to another if that member is lost. With `home`, only that core member is
-   * asked. `done` is called once. Returns false when too many requests are in flight, or `home` is gone.
+   * Sends a request to a core member, and to another if that member is lost. With `home` (a session from `homes`), only
+   * that core member is asked. `done` is called once. Returns false when too many requests are in flight, or `home` is
+   * gone.
    */
   request(
     nowMs: number,

@@ -59,7 +59,10 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
-  /** The capability flags in the standing ack (the prepared ack with which the offload answers pings), 0 = none. */
+  /**
+   * The capability flags that are encoded in the standing ack (the prepared ack with which the offload answers pings),
+   * 0 = none.
+   */
   #ackExt = 0;
 
   /**

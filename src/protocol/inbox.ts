@@ -225,8 +225,8 @@ export class Inbox {
   }
 
   /**
-   * If a sender contradicts our row about it at the same incarnation, it is a new process, and no digest shows that. So
-   * we send it our row, which it then refutes (protocol §19.22).
+   * Handles senders that contradict our row about them at the same incarnation. Such a sender is a new process, which
+   * no digest reveals. So we send it our row, which it then refutes (protocol §19.22).
    */
   #settleDisputes(start: number, end: number): void {
     const { members } = this.#context;

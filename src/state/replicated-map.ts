@@ -36,7 +36,7 @@ export interface SnapshotOptions {
 
 /** Two nodes have written the same key without knowing of each other's write. */
 export interface MapConflict {
-  /** The key that both wrote. */
+  /** The key that both nodes wrote. */
   readonly key: string;
   /** The value that stays, and the node that wrote it. An undefined value means that it was deleted. */
   readonly winner: { readonly value: Uint8Array | undefined; readonly node: string };

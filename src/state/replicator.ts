@@ -67,7 +67,7 @@ export interface ReplicatorOptions extends MapProblems {
   readonly seed: number;
   /** Called when there is something to do: call poll() and work(). */
   readonly wake: () => void;
-  /** Called when a node that is no peer has written a record, in a map that it opened at `openedMs`. */
+  /** Called when a node that is not a peer has written a record, in a map that it opened at `openedMs`. */
   readonly metWriter?: (node: string, openedMs: number) => void;
 }
 

@@ -47,7 +47,7 @@ export class AddressCache {
     return this.fromText(formatIp(ip), port);
   }
 
-  /** Parses the text from node:dgram and node:net; undefined when it is no IP. */
+  /** Parses the text from node:dgram and node:net; undefined when it is not an IP. */
   fromText(text: string, port: number): Address | undefined {
     const known = this.#byText.get(text, port);
     if (known !== undefined) return known;

@@ -97,7 +97,7 @@ export class NetTransport implements Transport {
       let isBound = false;
       const streams = new TcpEndpoint(
         {
-          // No handler is called before start() resolves. So refuse streams that arrive before packets can,
+          // No handler is called before start() resolves. So refuse streams that arrive before the UDP socket is bound,
           // as if we were not running yet.
           stream: (connection) => (isBound ? handlers.stream(connection) : connection.destroy()),
           fault: (error) => handlers.fault?.(error),

@@ -32,8 +32,8 @@ class Ring {
 }
 
 /**
- * All sockets of this thread use this ring in turn. A socket that has to pause in the middle of a batch keeps
- * the ring, and the next one makes another.
+ * The receive ring that all sockets of this thread use, one at a time. A socket that has to pause in the middle of a
+ * batch keeps the ring, and the next one makes another.
  */
 let threadRing: Ring | undefined;
 /** The destination address of the current packet. */

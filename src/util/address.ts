@@ -86,7 +86,8 @@ export function parseAddressParts(value: unknown): AddressParts | undefined {
   if (!match || text === '') return undefined;
   const [, alone, bracketed, plain, digits = alone] = match;
   const port = digits === undefined ? undefined : Number(digits);
-  // Resolvers read a host of digits alone as an IPv4 address in the obsolete form of one number.
+  // Refuse a host that consists only of digits, because resolvers read it as an IPv4 address in the obsolete form of
+  // one number.
   const isWrongHost = bracketed === undefined ? /^\d+$/.test(plain ?? '') : !parseIp(bracketed);
   return isWrongHost || (port ?? 0) > 65_535 ? undefined : { host: bracketed ?? plain, port };
 }

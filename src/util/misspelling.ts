@@ -48,7 +48,7 @@ export function closest(key: string, known: readonly string[]): string | undefin
       const last = candidate.slice(candidate.lastIndexOf('.') + 1);
       return { candidate, last, distance: distanceOf(key.toLowerCase(), last.toLowerCase()) };
     })
-    // In a short word, two different letters make another word, not a misspelling.
+    // Allow a smaller distance for short keys: there, two different letters make another word, not a misspelling.
     .filter(({ last, distance }) => distance <= Math.min(DISTANCE_MAX, key.length >> 1) || sharesPrefix(key, last))
     .sort((a, b) => a.distance - b.distance);
   return ranked[0]?.candidate;

@@ -1,6 +1,6 @@
 /** Items by prefix. Finding those for a key costs one lookup per length of prefix, however many items there are. */
 export class PrefixIndex<T> {
-  /** By the length of the prefix, then by the prefix. */
+  /** The items, indexed by the length of the prefix, then by the prefix. */
   readonly #byLength = new Map<number, Map<string, Set<T>>>();
 
   get isEmpty(): boolean {

@@ -19,7 +19,7 @@ import type { Keyring } from './keyring.ts';
  * credit that it has received. One that has sent nothing for 2 s sends an empty record.
  */
 
-/** What a link carries. All but the first go only to members that announce MESSAGING_BIT. */
+/** What a link carries. All kinds but the first are opened only to members that announce MESSAGING_BIT. */
 export const LINK = {
   /** Messages of the programs, and the requests to members that support no other kind of link. */
   program: 1,

@@ -34,8 +34,7 @@ export function lzwBound(length: number): number {
 }
 
 /**
- * Encodes `source` into `out`; returns the length, or -1 when it does not fit. The bytes equal those of
- * memberlist.
+ * Encodes `source` into `out`; returns the length, or -1 when it does not fit. The output is identical to memberlist's.
  */
 export function lzwCompress(source: Uint8Array, out: Uint8Array): number {
   const limit = out.length;

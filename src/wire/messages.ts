@@ -67,7 +67,7 @@ export interface Alive {
   readonly addr: Uint8Array | null;
   readonly port: number;
   readonly meta: Uint8Array | null;
-  /** Protocol min, max, current; delegate min, max, current. Always send six. */
+  /** Protocol min, max, current; delegate min, max, current. Always send all six bytes. */
   readonly vsn: Uint8Array | null;
   readonly ext?: number;
   readonly layers?: number;

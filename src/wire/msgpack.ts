@@ -336,7 +336,7 @@ export class MsgpackReader {
     return false;
   }
 
-  /** Value of an integer after its type byte was read. Sets the status when it is no integer. */
+  /** Value of an integer after its type byte was read. Sets the status when it is not an integer. */
   #integer(head: number): number {
     if (head <= 0x7f) return head;
     if (head >= 0xe0) return head - 256;

@@ -29,7 +29,7 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
  */
 
 const FRAME_HEADER_BYTES = 5;
-/** The chunk that contains the end of a message may have up to this many further bytes. */
+/** The maximum number of bytes that may follow the end of a message in the chunk that contains it. */
 const CHUNK_BYTES = 128 * 1024;
 /** Capacity that is allocated but not yet written counts as held memory at 1 / UNWRITTEN_SHARE of its size. */
 const UNWRITTEN_SHARE = 4;
@@ -125,7 +125,7 @@ export interface StreamMessage {
 export interface StreamError {
   readonly kind: 'error';
   readonly code: RejectCode;
-  /** For the log. Equals memberlist's text where memberlist has one. */
+  /** The error text for the log. It equals memberlist's text where memberlist has one. */
   readonly text: string;
   readonly answer: Uint8Array;
 }
@@ -202,7 +202,7 @@ export class StreamReader {
   /** Bytes of memory that the unfinished message uses. */
   get heldBytes(): number {
     const { data, envelope } = this.#deferred ?? {};
-    // Unwritten capacity needs no physical memory. A part of it counts, because it uses address space.
+    // Unwritten capacity needs no physical memory. A share of it is still counted, because it uses address space.
     const { length } = this.#bytes;
     const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
     return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
@@ -239,7 +239,7 @@ export class StreamReader {
   #append(chunk: Uint8Array): void {
     const need = this.#end + chunk.length;
     if (need > this.#bytes.length) {
-      // A long message gets all the space that it may need, so that it is never copied again.
+      // Allocate all the space that a long message may need at once, so that it is never copied again.
       const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
       const capacity = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
       const larger = allocUnsafe(Math.max(need, capacity, 512));

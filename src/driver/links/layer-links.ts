@@ -12,7 +12,7 @@ import type { PeerLinks } from './peer-links.ts';
 
 /**
  * How long a message waits for its link, ms. After that it gets a stream of its own. After a partition a new stream
- * works sooner than one that TCP has backed off.
+ * works sooner than one that is in TCP's retransmission backoff.
  */
 const LINK_WAIT_MS = 100;
 

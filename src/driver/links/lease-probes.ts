@@ -96,7 +96,8 @@ export class LeaseProbes {
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {
-      // After a partition, a new stream works sooner than one that TCP has backed off.
+      // Replace the link: after a partition, a new stream works sooner than one that is in TCP's retransmission
+      // backoff.
       calls.replaceLink(member);
       request.cancel('timed out');
     });

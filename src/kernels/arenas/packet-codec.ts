@@ -68,8 +68,7 @@ function sectionsOf(
 }
 
 /**
- * Makes an arena. Throws ERR_ARGUMENT_INVALID when a size is no non-negative integer, or when the sum reaches
- * 2 GiB.
+ * Makes an arena. Throws ERR_ARGUMENT_INVALID when a size is not a non-negative integer, or when the sum reaches 2 GiB.
  */
 export function createPacketCodecArena(options: PacketCodecOptions): Arena {
   const { packetCapacity, recordCapacity, inboxBytes, scratchBytes } = options;

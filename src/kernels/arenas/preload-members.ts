@@ -118,8 +118,8 @@ function install({ table, names, rows, order, slotOf, digests }: Installation, s
   const { u8, u32, rowsOffset, orderOffset, slotOfOffset } = table;
   u8.set(rows, rowsOffset);
   u8[rowsOffset + slot * ROW.stride + ROW.flags] = ROW_FLAG.self;
-  // Slot 0 held the local member. Raise its generation, so that data cached by slot and generation does not match the
-  // new member there.
+  // Slot 0 held the local member until now. Raise its generation, so that data cached by slot and generation does not
+  // match the new member there.
   if (slot > 0) u8[rowsOffset + ROW.generation] = (u8[rowsOffset + ROW.generation] as number) + 1;
   u32.set(order, orderOffset >>> 2);
   u32.set(slotOf, slotOfOffset >>> 2);

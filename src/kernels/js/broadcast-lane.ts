@@ -190,8 +190,8 @@ export class BroadcastLane {
       const at = this.#entries + entry * ENTRY_WORDS;
       const length = u32[at + LENGTH] as number;
       if (length > free) {
-        // Every id is below infinity, so this finds the first entry of the tier that is short enough, or the
-        // next tier.
+        // The search uses an id of infinity, which is above every real id. So it finds the first entry of the tier that
+        // is short enough, or the next tier.
         const tier = u32[at + TRANSMITS] as number;
         position = this.#lowerBound(position + 1, count, tier, free, Number.POSITIVE_INFINITY);
         continue;

@@ -13,11 +13,10 @@ export const PRECEDENCE = {
   accept: 1,
   /** Count one more accuser for a running suspicion. */
   confirm: 2,
-  /** It is wrong and about us: answer with a higher incarnation. */
+  /** The update is wrong and about us: answer with a higher incarnation. */
   refute: 3,
   /**
-   * It is about us at our own incarnation. Refute it if its metadata or versions are not ours, else ignore
-   * it.
+   * The update is about us at our own incarnation. Refute it if its metadata or versions are not ours, else ignore it.
    */
   refuteIfDifferent: 4,
 } as const;

@@ -411,7 +411,7 @@ export class RecordDecoder {
     u8[record + RECORD.vsnLength] = Math.min(length, 255);
   }
 
-  /** Checks the limits of all fields of a complete record. */
+  /** Checks the limits of all the fields of a complete record. */
   private check(kind: number, record: number): number {
     if (kind === MESSAGE.compress) return REJECT.none;
     const { u8, u32 } = this;

@@ -5,7 +5,10 @@ import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from
 
 /** The mask of a row's status word that removes the flags that programs do not see. */
 const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
-/** Names and profiles are shorter than a block. The mask bounds a length that another thread is writing. */
+/**
+ * Names and profiles are shorter than a block. This mask keeps a length in range even when another thread is writing
+ * it.
+ */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
 
 /** Where the copy of a row is. */

@@ -128,7 +128,7 @@ class Averagings implements Layer {
   /** Takes part in an averaging of another member, unless there are too many. */
   #join(nowMs: number, key: string, { id, cycles }: Average, from: MemberRef): Averaging | undefined {
     if (this.#count((one) => one.answer === undefined) >= JOINED_MAX) {
-      // All members prefer the runs with the lowest ids, so at least those runs succeed.
+      // When there are too many runs, all members keep those with the lowest ids, so at least those succeed.
       const joined = [...this.#running].filter(([, one]) => one.answer === undefined).map(([other]) => other);
       const last = joined.sort().at(-1) as string;
       if (last < key) {

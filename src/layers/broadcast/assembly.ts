@@ -34,7 +34,7 @@ export interface Finished {
 
 /** Puts the parts of long messages together. */
 export class Assembly {
-  /** By message id, ordered by the arrival of each message's latest part. */
+  /** The unfinished messages by id, ordered by the arrival of each message's latest part. */
   readonly #unfinished = new Map<string, Unfinished>();
   /** The finished messages by id, the most recently finished last. */
   readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);

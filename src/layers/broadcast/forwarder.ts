@@ -18,7 +18,10 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/** The retransmission backoff for a member that we send to directly, without a delegate, in ack timeouts. */
+/**
+ * The retransmission backoff for a member that we send to directly, without a delegate, in multiples of the ack
+ * timeout.
+ */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
@@ -31,7 +34,10 @@ const REPORT_WAIT_FACTOR = 1;
 const REQUESTS_MAX = 2;
 /** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
 const BELIEF = 0.75;
-/** This many members are unlikely to be all dead. If none of them has answered, we wait SLOW_WAITS times longer. */
+/**
+ * If we have asked this many members and none has answered, we wait SLOW_WAITS times longer, because they are unlikely
+ * to be all dead.
+ */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
 /** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
@@ -50,7 +56,10 @@ const LATE_MS_MAX = 1000;
  * 1,400 bytes.
  */
 const PLAIN_BYTES_MAX = 1384;
-/** The maximum number of members that may wait for our report. Few ever ask, because all choose the same delegates. */
+/**
+ * The maximum number of members that may wait for our report. Few ever ask, because all members choose the same
+ * delegates.
+ */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
@@ -332,7 +341,8 @@ export class Forwarder {
     }
     const { places } = port.view;
     if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
-    // Long messages keep their delegates, so that their links are reused. Parts spread their load instead.
+    // All our long messages use the same delegates, so that the links to them are reused. The parts of a message each
+    // get different delegates, to spread the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
     for (const i of inTurn(places, interval, seed)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
@@ -388,7 +398,8 @@ export class Forwarder {
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
       asked.hasStreamFailed = problem !== undefined;
-      // The stream has delivered the message. If the ack is lost, a request is cheaper than resending the message.
+      // The stream has delivered the message. If the ack is lost, requesting a report is cheaper than resending the
+      // message.
       if (problem === undefined) asked.isWorking = true;
     };
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
@@ -442,7 +453,7 @@ export class Forwarder {
   #packetWaitMs(to?: MemberRef): number {
     const { port, silence, timeouts, queuedMs } = this.#parts;
     const waitMs = timeouts.packetMs(to !== undefined && this.#isFar(to));
-    // A dead member must not slow down a burst.
+    // Do not extend the timeout for a member that has been silent, because a dead member must not slow down a burst.
     if (to && !silence.isEmpty && silence.lasts(port.view.places.positionOf(to.name))) return waitMs;
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }

@@ -77,7 +77,7 @@ export class GapRepair {
       const id = idOf(bootId, before - i);
       if (!this.#forwarders.has(id)) missing.push(id);
     }
-    // A few messages on streams are more likely slow than lost.
+    // When only a few messages are missing and they travel on streams, they are more likely slow than lost.
     const mayBeSlow = missing.length <= PARTS_MAX && this.#transfers.mayBeUnderWay(nowMs, idOf(bootId, before));
     if (missing.length === 0 || (mayBeSlow && repair.before === undefined)) return;
     const sentMs = (this.#forwarders.get(idOf(bootId, count))?.startMs ?? nowMs) - agoMs;

@@ -26,7 +26,7 @@ export const BROADCAST_MS = 10_000;
 /** The limit on bytes per second that we send on request: messages that members lack, and long reports. */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
-/** Old messages are searched for at most this often, ms. */
+/** The minimum interval between two scans for old messages, ms. */
 const FORGET_STEP_MS = 100;
 /** The extra ack timeout for each of our messages in flight, and the limit for all of them together, ms. */
 const MESSAGE_MS = 2;

@@ -52,9 +52,9 @@ export class Outgoing {
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   /**
-   * Batches on streams that do not count as sent yet. Sent singly, their short messages would be on the wire at once,
-   * and the program may exit as soon as they count as sent. So a batch counts as sent only when it is acknowledged, or
-   * when its ack is overdue.
+   * The batches on streams that do not count as sent yet. The program may exit as soon as its messages count as sent,
+   * and without batching its short messages would be on the wire by then. So a batch counts as sent only when it is
+   * acknowledged, or when its ack is overdue.
    */
   readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
@@ -73,7 +73,9 @@ export class Outgoing {
     return this.#packetWindow.size;
   }
 
-  /** A batch may be as long as a part, and longer only when the network has shown that it is fast. */
+  /**
+   * The size limit of a batch. It may be as long as a part, and longer only when the network has shown that it is fast.
+   */
   get batchBytesMax(): number {
     return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
   }

@@ -2,7 +2,7 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { AVOIDED_MAX } from './message.ts';
 
-/** For this time, a member that did not answer is not asked to pass messages on. */
+/** How long a member that did not answer is not asked to pass messages on, ms. */
 const AVOIDED_MS = 5000;
 const POSITIONS_MAX = 1024;
 /**

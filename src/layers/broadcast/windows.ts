@@ -106,12 +106,12 @@ export class StreamWindow {
     const bytes = Math.max(MESSAGE_BYTES_MIN, length);
     this.#bytes += bytes;
     return (nowMs, isClean) => {
-      // A window that is hardly used says nothing about the network.
+      // Only a window that is at least half used tells us something about the network.
       const isUsed = 2 * this.#bytes >= this.#limit;
       this.#bytes -= bytes;
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
       if (tookMs < FAST_MS && isUsed) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
-      // What was sent before the last reduction says nothing about the present window.
+      // Ignore messages that were sent before the window last shrank, because they say nothing about its present size.
       else if (tookMs > SLOW_MS && sinceMs >= this.#shrunkMs) {
         this.#limit = Math.max(MESSAGE_BYTES_MIN, this.#limit / 2);
         this.#shrunkMs = nowMs;

@@ -25,7 +25,7 @@ const NEAR_S = 0.002;
 /** What we know about the place of another member. */
 interface Place {
   readonly coordinate: Coordinate;
-  /** Its last round trips, s. */
+  /** The member's most recent round trips, in seconds. */
   readonly lately: number[];
   /** The member runs Serf, which expects our coordinate in Serf's form. */
   readonly isSerf: boolean;

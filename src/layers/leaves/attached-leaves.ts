@@ -21,7 +21,7 @@ import {
 import { RetransmitTimeout } from './retransmit-timeout.ts';
 import { letterOf, UpdateLog } from './update-log.ts';
 
-/** Maximum number of leaves of one core member. Further leaves are refused, and try another core member. */
+/** Maximum number of leaves of one core member. Further leaves are refused, and they try another core member. */
 export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
 export const LEASE_MS = 6000;
@@ -271,7 +271,8 @@ export class AttachedLeaves {
   #heartbeat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
     const flags = message.word(1);
     const isEager = (flags & HEARTBEAT.eager) !== 0;
-    // The leaf learns of earlier broadcasts from the ids in the pulses.
+    // Send only new broadcasts from now on. The leaf learns of earlier ones from the ids in the pulses (our answers to
+    // its heartbeats).
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
     // Never reset the flag, because an earlier heartbeat may arrive after this one.
     leaf.isEager ||= isEager;

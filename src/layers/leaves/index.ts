@@ -168,7 +168,8 @@ class Leaves implements Layer {
     if (type === FRAME.want) this.#leaves.repeat(nowMs, leaf, frame);
     else if (type === FRAME.broadcast) this.#broadcast(leaf, fields, answer);
     else if (type === FRAME.send) {
-      // A leaf repeats a request at another core member under the same number.
+      // Derive the message id from the request number, which stays the same when the leaf repeats the request at
+      // another core member.
       const unicast = { to: fields.text(), from: leaf.name, id: (leaf.bootId + requestId) >>> 0, data: fields.rest() };
       this.#unicasts.send(nowMs, unicast, (delivery) => {
         const error = deliveryError(unicast.to, delivery);

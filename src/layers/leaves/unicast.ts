@@ -58,7 +58,8 @@ export class UnicastRouter {
     else if (member) this.#tryEach(port.has(member) ? [member] : [], unicast, DELIVERY.absent, done);
     else
       this.#host.find(unicast.to, (cores) => {
-        // A lookup does not carry the message, so after its timeout the message has surely not arrived.
+        // A directory lookup does not carry the message. So if the lookup times out, the message has certainly not
+        // arrived.
         this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], unicast, DELIVERY.absent, done);
       });
   }

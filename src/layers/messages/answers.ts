@@ -31,7 +31,7 @@ interface Open {
 }
 
 export interface AnswererPort {
-  /** Passes a request to the application's thread. Returns false when `from` is no living member. */
+  /** Passes a request to the application's thread. Returns false when `from` is not a living member. */
   emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
   /** Does a step of a key change and returns the answer; undefined when the program will answer instead. */
@@ -62,7 +62,7 @@ export class Answerer {
       if (!known.isEmitted) this.#emit(nowMs, known, data);
     } else if (isNew)
       this.#begin(nowMs, { from, id, endMs: nowMs + new ByteReader(data, 1).u32(), isEmitted: false }, data);
-    // Its reply was evicted, and the handler must not run again.
+    // The request was handled before, but its reply was evicted. Drop it, because the handler must not run again.
     else this.#port.refuse();
   }
 

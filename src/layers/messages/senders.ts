@@ -41,7 +41,7 @@ interface Sender {
 }
 
 export interface SendersPort {
-  /** A random integer below 2^53. */
+  /** Returns a random integer below 2^53. */
   randomId(): number;
   /** Asks the sender of an envelope for its clock. */
   askClock(nowMs: number, arrival: Arrival, requestId: number, isReliable: boolean): void;

@@ -101,7 +101,7 @@ class ZoneWatch implements Layer {
       this.#zones.lost.delete(zone);
     }
     if (rank >= 0 && !this.#wasRelay) {
-      // A new relay has heard from nobody yet, and its predecessor may have died with unsent updates.
+      // A new relay has heard from nobody yet, and the relay that it replaces may have died with unsent updates.
       for (const zone of [own, ...others]) {
         const link = this.#linkTo(nowMs, zone);
         link.onConfirmed(nowMs);

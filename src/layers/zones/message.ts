@@ -75,7 +75,7 @@ export interface ZoneState {
 /** A relay's reports on its zone links, sent to a member of its zone. */
 export interface LinkReports {
   readonly kind: typeof ZONE_MESSAGE.links;
-  /** By the hash of the zone's name. */
+  /** The reports, by the hash of the zone's name. */
   readonly reports: ReadonlyMap<number, ZoneLinkReport>;
 }
 

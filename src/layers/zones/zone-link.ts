@@ -5,7 +5,10 @@ import type { ZoneLinkReport } from './message.ts';
 const SILENT_MS = 3000;
 /** A difference between member lists that lasts less than this is taken for an update in flight, ms. */
 const DIFFERENCE_MS = 1000;
-/** Replaces DIFFERENCE_MS for the second and third relay after exchangeSoon(), ms. The first relay does not wait. */
+/**
+ * The shorter wait that replaces DIFFERENCE_MS after exchangeSoon(), for the second and third relay, ms. The first
+ * relay does not wait.
+ */
 const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */
 const EXCHANGE_SOON_MS = 5000;

@@ -86,8 +86,8 @@ const ASKED_FACTOR = 2;
 /** After this many refusals we wait for the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
- * The fraction of shuffles in a large group that also go to a contact. It is small because one success merges two
- * groups, and all members may have the same contact.
+ * The fraction of shuffles in a large group that also go to a contact. It is small because a single successful shuffle
+ * merges two groups, and all members may have the same contact.
  */
 const OUTSIDE_SHARE = 0.1;
 /** Number of shuffle replies that we accept after a shuffle. An earlier reply may still be in flight. */
@@ -106,9 +106,9 @@ interface Asked {
 }
 
 /**
- * Keeps a few neighbours out of a cluster of any size, so that all members together are connected (HyParView:
- * Leitão, Pereira, Rodrigues 2007). Links always have two sides: a member becomes a neighbour only when it
- * has accepted. In three points this differs from the paper:
+ * Keeps a few neighbours out of a cluster of any size, so that all members together are connected (HyParView: Leitão,
+ * Pereira, Rodrigues 2007). Links always have two sides: a member becomes a neighbour only when it has accepted. This
+ * differs from the paper in three points:
  *
  * - With each shuffle, a random member replaces a neighbour. Without this, closed groups can arise. All views
  *   in them are full, so nobody looks for neighbours, and no shuffle ever leaves them.

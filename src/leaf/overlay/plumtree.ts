@@ -128,7 +128,8 @@ export class Plumtree {
   /** Adds a new neighbour. It may have missed the messages that we have, so we announce them. */
   up(nowMs: number, member: MemberRef): void {
     this.#startedMs ??= nowMs;
-    // The first message prunes the links to a tree. A later link joins the tree only to replace a lost one.
+    // The first broadcast prunes the links down to a tree. A link that is added later joins the tree only to replace a
+    // lost one.
     const hasTree = [...this.#links.values()].some(({ isEager }) => !isEager);
     const [grafts, asked] = [new Budget(GRAFTS_PER_SECOND), new Budget(GRAFTS_PER_SECOND)];
     const link = { member, isEager: !hasTree, grafts, asked };
@@ -177,7 +178,8 @@ export class Plumtree {
     if (link) {
       link.isEager = true;
       if (missing) {
-        // A requested payload does not show how late it would have arrived unrequested.
+        // Sample the lateness only for payloads that we did not request. A requested one does not show when it would
+        // have arrived by itself.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
         // Shorten the tree only if we have not requested the message. A requested copy that is still on its way would
         // make us prune its sender too, and we would lose both links.

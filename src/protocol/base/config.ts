@@ -45,8 +45,8 @@ export interface EngineConfig extends TuningValues {
   /** Version of the application's protocol in use. Serf clusters need 4. Default 0. */
   readonly delegateProtocolVersion: number;
   /**
-   * Key of the hashes that delta push-pull compares: four u32 that outsiders cannot guess. Default: derived
-   * from rngSeed.
+   * The key of the hashes that delta push-pull compares: four u32 that outsiders cannot guess. Default: derived from
+   * rngSeed.
    */
   readonly syncKey: Uint32Array | undefined;
 
@@ -72,8 +72,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly memberEvents: readonly MemberEventName[];
   /**
-   * When this process started, ms since 1970. It distinguishes this process from the member's previous ones. Default 0:
-   * it is not announced.
+   * When this process started, ms since 1970. It distinguishes this process from the member's previous processes.
+   * Default 0: it is not announced.
    */
   readonly startedMs: number;
   /** Report each answered probe as an event. Default false, because most programs do not need it. */
@@ -105,8 +105,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly stopwatch: Stopwatch | undefined;
   /**
-   * True when this process runs many members, as in a load test. They then do not announce the pauses of the process,
-   * because all of them would send an update to all others at the same moment.
+   * True when this process runs many members, as in a load test. These members then do not announce the pauses of the
+   * process, because all of them would send an update to all others at the same moment.
    */
   readonly sharesProcess: boolean;
   /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
@@ -188,9 +188,9 @@ const INTEGERS = {
 } as const satisfies Partial<Record<keyof EngineConfig, readonly [number, number]>>;
 
 /**
- * Copies the settings to an object with a fixed shape. V8 stores an object that was made by spreading in dictionary
- * mode, separately for each engine, and every read of it is slow. With a thousand engines in a process this took one
- * twentieth of all time.
+ * Copies the settings to an object with a fixed shape. An object that was made by spreading is stored by V8 in
+ * dictionary mode, separately for each engine, and every read of it is slow. With a thousand engines in a process this
+ * took one twentieth of all time.
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {

@@ -27,8 +27,8 @@ export function retransmitLimit(mult: number, n: number): number {
  * How many times a member sends one update, membership or user broadcast, in a table of n entries. This is memberlist's
  * number, or more if an epidemic could otherwise miss somebody: with ln n + c transmits by each of n members, all are
  * reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c = 7 one member in a thousand is
- * missed, without packet loss. From about a hundred members on, the two numbers agree (lan). Below, memberlist leaves
- * the rest to the next push/pull, which may come half a minute later.
+ * missed, without packet loss. From about a hundred members on, the two numbers agree (lan). In smaller clusters,
+ * memberlist leaves the rest to the next push/pull, which may come half a minute later.
  */
 export function transmitLimit(mult: number, n: number): number {
   return Math.max(retransmitLimit(mult, n), Math.ceil(Math.log(Math.max(1, n)) + 7));
@@ -49,7 +49,7 @@ function nodeScale(n: number): number {
 function calculatedScale(n: number): number {
   if (n <= 10) return 1000;
   const exponent = ceilLog10(n);
-  // For other n, 1000 x log10 n is no integer, so rounding errors do not change the truncated value.
+  // For other n, 1000 x log10 n is not an integer, so rounding errors do not change the truncated value.
   return 10 ** exponent === n ? 1000 * exponent : Math.trunc(1000 * Math.log10(n));
 }
 

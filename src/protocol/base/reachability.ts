@@ -37,7 +37,7 @@ export class Reachability {
     this.#emit = emit;
   }
 
-  /** A ping or a heartbeat for us has arrived, by packet or by stream. */
+  /** Call this when a ping or a heartbeat for us has arrived, by packet or by stream. */
   onPinged(): void {
     this.#heardMs = this.#timers.nowMs;
     if (this.#streamAcks === 0 && this.#state === 'reachable') return;
@@ -51,14 +51,14 @@ export class Reachability {
     return this.#heardMs === undefined || this.#state === 'tcpOnly' ? 0 : this.#timers.nowMs - this.#heardMs;
   }
 
-  /** True while TCP alone has answered the last probes, and that has not led to a conclusion yet. */
+  /** True while the last probes were answered only over TCP, but we have not drawn a conclusion from that yet. */
   get isInDoubt(): boolean {
     return this.#streamAcks > 0 && this.#state === 'reachable';
   }
 
   /**
-   * A probe of ours was answered by packet, with an ack or an indirect prober's nack. Members that have forgotten us
-   * answer to the source address.
+   * Call this when a probe of ours was answered by packet, with an ack or an indirect prober's nack. Members that have
+   * forgotten us answer to the source address.
    */
   onPacketAck(): void {
     this.#heardMs = this.#timers.nowMs;
@@ -66,7 +66,7 @@ export class Reachability {
     if (this.#state === 'tcpOnly') this.#set('reachable');
   }
 
-  /** A probe of ours was answered only over TCP. */
+  /** Call this when a probe of ours was answered only over TCP. */
   onStreamAck(): void {
     const { nowMs } = this.#timers;
     if (this.#streamAcks++ === 0) {

@@ -80,7 +80,7 @@ export interface EngineStats {
   nacksSent: number;
   /** Requests from other members for an indirect probe. */
   relaysAsked: number;
-  /** Refused requests to probe for others: too many were running, or the target is no member. */
+  /** Refused requests to probe for others: too many were running, or the target is not a member. */
   relaysRefused: number;
   /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
@@ -115,7 +115,7 @@ export interface EngineStats {
   refutations: number;
   /** Updates that claimed a member's name for another address. */
   conflicts: number;
-  /** Those `dead` events in which the member had crashed. In the others it had fallen silent. */
+  /** The `dead` events in which the member had crashed. In all other `dead` events it had fallen silent. */
   membersCrashed: number;
   /** Pings to failed members, to find those that are back. */
   rejoinPings: number;
@@ -133,7 +133,7 @@ export interface EngineStats {
   refusedByCidr: number;
   /** Membership updates that were refused because the table already held `membersMax` members. */
   refusedByMembersMax: number;
-  /** Newcomers that only an unknown sender had announced, and that did not answer. */
+  /** Newcomers that only an unknown sender had announced, and that did not answer our validation ping. */
   newcomersRefused: number;
 
   /** Packets that were sent only to carry gossip. */
@@ -166,7 +166,7 @@ export interface EngineStats {
   urgentPackets: number;
   /** Messages delivered to layers. */
   layerMessagesReceived: number;
-  /** Messages for layers from a sender that is no member, or beyond the layer's limits. */
+  /** Messages for layers from a sender that is not a member, or beyond the layer's limits. */
   layerMessagesRefused: number;
   /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;

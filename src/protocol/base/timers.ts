@@ -80,7 +80,9 @@ export interface Timer {
 const PLACES_MAX = 2 ** 21;
 const MADE_MAX = 2 ** 32;
 
-/** Earlier than any clock time. V8 stores an integer of this size inline, whereas it would box -Infinity. */
+/**
+ * A time that is earlier than any clock time. V8 stores an integer of this size inline, whereas it would box -Infinity.
+ */
 export const LONG_AGO_MS = -(2 ** 30);
 
 /** The offsets of a timer's fields within its row in #rows. */
@@ -210,7 +212,7 @@ export class Timers {
     return top >= 0 && this.#isBefore(top, next) ? top : next;
   }
 
-  /** Moves the line to the start of its array. */
+  /** Moves the entries of the line to the start of its array. */
   #closeUp(): void {
     const first = this.#lineFirst;
     if (first === 0) return;
@@ -219,7 +221,7 @@ export class Timers {
     for (let i = 0; i < this.#lineEnd; i++) this.#line[i] = this.#line[first + i] as number;
   }
 
-  /** True when a new timer is due after all in the line. */
+  /** True when a new timer is due after all timers in the line. */
   #isLast(place: number): boolean {
     return this.#lineFirst === this.#lineEnd || this.#isBefore(this.#line[this.#lineEnd - 1] as number, place);
   }

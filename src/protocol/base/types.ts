@@ -163,7 +163,7 @@ export interface StreamAnswer {
   /** The state to write, as in StreamRequest.state. */
   readonly state?: WantedState | undefined;
   /**
-   * For a driver that may defer: the answer is not ready, so call this in a later turn. It returns the
+   * Set, for a driver that may defer work, when the answer is not ready yet. Call it in a later turn. It returns the
    * answer, or another `rest`.
    */
   readonly rest?: (nowMs: number) => StreamAnswer;

@@ -75,7 +75,7 @@ export class AccusationChecks {
   }
 
   /**
-   * Adds an accusation. Call start() after the last one that came with it. A suspicion gets its own check:
+   * Adds an accusation. Call start() after the last one that came with it. A suspicion is never checked by sample:
    * nobody has confirmed it, so real deaths in the same batch say nothing about it.
    */
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
@@ -143,7 +143,7 @@ export class AccusationChecks {
       for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
         const stands = this.#stands(accusation);
         this.#take(accusation, stands ? 'free place' : 'outdated');
-        // The first accusations form the sample, so insert at a random position.
+        // The first accusations in the list form the sample, so insert at a random position.
         if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
       }
       if (accusations.length === 0) continue;
@@ -154,8 +154,8 @@ export class AccusationChecks {
   }
 
   /**
-   * A relay runs a majority poll for a death in its zone. Otherwise all members of the other zones would check the
-   * declaration over the WAN.
+   * Starts a majority poll if we are a relay and the death is in our zone. Otherwise all members of the other zones
+   * would check the declaration over the WAN.
    */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;

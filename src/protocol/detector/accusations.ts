@@ -73,7 +73,7 @@ export class Accusations implements AccusationScreen {
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
       } else if (status === STATUS.dead) {
-        // Only a known sender can pass on the dead declaration of another zone.
+        // Accept a dead declaration from another zone only when a known sender passes it on.
         if (sender >= 0 && scope.believes(MESSAGE.dead, slot, sender))
           this.#check(slot, MESSAGE.dead, self.name, 'dead');
         else this.#checks.add(slot, number, undefined);

@@ -73,7 +73,7 @@ export class Heartbeats {
     this.#own = { slot, generation, ext: self.ext };
     this.#ownDigest = digest;
     this.count();
-    // Repeating a datagram is not a nonce reuse, because the plaintext is the same.
+    // Resending the same encrypted datagram is not a nonce reuse, because the plaintext is the same.
     const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
     // The digests of all members change at the same moment, so a new digest must not reset the heartbeat's phase.
@@ -130,7 +130,7 @@ export class Heartbeats {
     const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.offload;
     if (this.offload.moveFinished(stats)) reachability.onPinged();
-    // As int32: after one double, V8 would box these counters in the statistics of every engine.
+    // Keep the differences as int32: after one double, V8 would box these counters in the statistics of every engine.
     const newSent = (sent - this.#sent) | 0;
     const newTaken = (taken - this.#taken) | 0;
     this.#sent = sent;

@@ -45,9 +45,9 @@ export class MajorityPolls {
   }
 
   /**
-   * Returns undefined when too few members are alive to win the poll. The exception is an accused that has refuted
-   * before: it may be reachable by only a few members, so all probers are asked at once, in the hope of an indirect
-   * ack.
+   * Starts a poll about the accused. Returns undefined when too few members are alive to win the poll. The exception is
+   * an accused that has refuted before: it may be reachable by only a few members, so all probers are asked at once, in
+   * the hope of an indirect ack.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
@@ -73,7 +73,10 @@ export class MajorityPoll {
   readonly #hasCrashed: boolean;
   readonly #probers: Probers;
   readonly #half: number;
-  /** Scales the sample so that failed members count in it, in proportion, as members that do not answer. */
+  /**
+   * A factor that scales the sample, so that members that have already failed count proportionally as members that do
+   * not answer.
+   */
   readonly #weight: number;
   /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
@@ -128,8 +131,8 @@ export class MajorityPoll {
 
   /**
    * Asks the probers that have not answered. Call it only together with a packet to the accused. It adds no load when
-   * answers are late: it sends nothing while they still trickle in, and repeats only a few requests before the first
-   * one.
+   * answers are late: it sends nothing while they still trickle in, and until the first answer arrives it repeats only
+   * a few requests.
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;

@@ -44,7 +44,7 @@ export class ProbePace {
       members.hasTargets &&
       (nowMs - this.#activeMs >= CALM_PERIODS * periodMs || this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;
-    // Many members may have started together. A random length of the first idle time desynchronizes them.
+    // Many members may have started together. Giving the first idle interval a random length desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);
     // Keep the phase. Otherwise members whose timers were late at the same moment would stay synchronized.
     this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;

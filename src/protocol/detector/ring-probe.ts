@@ -28,13 +28,13 @@ interface Ring {
 /** The probe of a successor whose heartbeat is missing. It goes through the stages of RING_PROBE. */
 export class RingProbe extends Ping<ProbeParts> {
   stage: StageOf<typeof RING_PROBE> = 'direct';
-  /** True when the ring watches the next successor while this probe runs. */
+  /** True when the ring has skipped this member, and already watches the next successor while this probe runs. */
   isSkipped = false;
   readonly #ring: Ring;
   /** How many of the indirect probers that we asked send timely nacks, and how many nacks have arrived. */
   #probersAsked = 0;
   #nacks = 0;
-  /** An ack also counts after the probe has ended. */
+  /** True once an ack has arrived. An ack counts even after the probe has ended. */
   #isAcked = false;
   #wasConfirming = false;
   #poll: MajorityPoll | undefined;
@@ -97,7 +97,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Called when the time of a stage is over. */
   override onEnd(nowMs: number): void {
-    // The stage is still direct only if onStep() found the probe outdated.
+    // The stage can still be `direct` here only if onStep() found the probe outdated.
     this.#take(this.isCurrent() && !this.#isDirect ? this.#evidence(nowMs) : 'outdated');
     switch (this.stage) {
       case 'repeated':
@@ -184,7 +184,8 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #confirm(nowMs: number): void {
-    // The acks of far or busy members need more time than the suspicion has, so its poll starts now.
+    // Start the poll for the coming suspicion now, because the acks of far or busy members need more time than the
+    // suspicion lasts.
     this.#poll = this.port.polls.open(nowMs, this.slot);
     this.endAt(nowMs + confirmingMs(this.port.context.config));
     this.stepAt(nowMs);
@@ -243,7 +244,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #onStreamSilence(): void {
-    // The stream of the stage `confirming` may have been answered meanwhile.
+    // The stream ping that was sent in the stage `confirming` may have been answered meanwhile.
     if (this.stage !== 'stream') return;
     this.#take('silence');
     this.#accuse(this.port.context.timers.nowMs, undefined);

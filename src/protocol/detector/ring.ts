@@ -159,7 +159,10 @@ export class Ring {
     if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, heartbeat);
   }
 
-  /** True when no heartbeat of a probed member is missing or one has come late, or when it answers only streams. */
+  /**
+   * True when a probed member shows signs of life: its heartbeats are not missing, or one has arrived late, or it
+   * answers only over streams.
+   */
   hasHeartbeats(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
     if (slot === this.#tcpOnly?.slot && generation === this.#tcpOnly.generation) return true;

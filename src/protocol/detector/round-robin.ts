@@ -112,7 +112,8 @@ export class RoundRobin {
         pace.resume(nowMs);
         return;
       }
-      // Two other members watch this one, and nobody has accused it. So it exists, although we may never have heard it.
+      // Two other members watch this member, and nobody has accused it. So it exists, although we may never have heard
+      // from it.
       if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
     }
     this.#probeOnce(this.ring.predecessor);

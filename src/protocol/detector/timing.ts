@@ -12,7 +12,7 @@ export const isLateOnRoundRobin = (config: Config, lateMs: number): boolean => l
 export const roundRobinProbeMs = (config: Config, score: number): number =>
   scaledProbeIntervalMs(Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1), score);
 
-/** If any packet has arrived within this time, our link is lossy, not dead. */
+/** If any packet has arrived within this time, we consider our network connection lossy, not dead. */
 export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalMs;
 
 /** How late a heartbeat may be. It follows the usual lateness, within bounds. */
@@ -46,7 +46,10 @@ export const lateProbersMs = (config: Config, lateMs: number): number =>
 /** The timeout of a ping over a stream, which takes two round trips. */
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
-/** How long we go on asking a member that others do not hear either. Its suspicion is shorter by the same time. */
+/**
+ * How long we keep pinging a member that the indirect probers do not reach either. The suspicion that follows is
+ * shortened by the same time.
+ */
 export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
 /** The interval between the three pings of the stage `confirming`. */
@@ -76,8 +79,8 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
 
 /**
  * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail. On its way, a vote waits for a CPU
- * four times, each time about as long as our timer was late.
+ * unconfirmed declaration, which adds to the overload and makes further polls fail. Between our request and our reading
+ * of the answer, a vote waits for a CPU four times, each time about as long as our timer was late.
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
@@ -90,7 +93,9 @@ export const SIZE_KEPT_MS = 3_600_000;
  */
 export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 
-/** Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to that. */
+/**
+ * Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to their load.
+ */
 export const DAMPED_MS = 10_000;
 
 /** While flap damping is on, a suspicion is longer by this time, and a check lasts this long. */

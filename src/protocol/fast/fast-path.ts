@@ -143,7 +143,7 @@ export class FastPath implements UrgentPath {
     return config.urgentNews && this.#joins.isMany(nowMs, scope.memberCount, BURST_JOINS_MIN);
   }
 
-  /** Plans state exchanges for the time after the burst. Each received list plans its own. */
+  /** Plans state exchanges for the time after the burst. Receiving a join list plans further exchanges separately. */
   #planExchanges(nowMs: number): void {
     if (nowMs < this.#plannedUntilMs || this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#plannedUntilMs = nowMs + COUNTED_MS;

@@ -13,8 +13,8 @@ const QUIET_MS_MAX = 2000;
 /** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
 /**
- * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction
- * of this, because the machine is busy with the joins, they begin less often.
+ * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction of this
+ * interval, because the machine is busy with the joins, they begin less often.
  */
 const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
@@ -36,10 +36,10 @@ const ROWS_AT_ONCE = 8192;
 export type ListSender = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
 
 /**
- * Informs everybody when many members join through one (protocol §24.5). One message to each member for
- * each join would be n x n messages. So the member through which they join waits until the join burst is
- * over, and sends the leaders (see SliceLeaders) a list of it. Each leader does the same with its slice. So
- * each member learns of hundreds or thousands at once.
+ * Informs everybody when many members join through one (protocol §24.5). One message to each member for each join would
+ * be n x n messages. So the member through which they join waits until the join burst is over, and sends the leaders
+ * (see SliceLeaders) a list of it. Each leader does the same with its slice. So each member learns of hundreds or
+ * thousands of joins at once.
  */
 export class JoinLists {
   readonly #context: Context;
@@ -56,7 +56,7 @@ export class JoinLists {
   /** When our slice was last notified. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
-  /** When the next round was planned, when it should begin, and when it must. */
+  /** When the next round was planned, when it should begin, and its latest start. */
   #plannedMs = 0;
   #dueMs = 0;
   #latestMs = 0;

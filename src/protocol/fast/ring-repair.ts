@@ -20,9 +20,9 @@ export const SETTLE_MS = 50;
 const RECENT_MS = 2000;
 /** The number of repair attempts with packets before we fall back to a state exchange. */
 const PACKET_ATTEMPTS = 2;
-/** In a join burst a list is probably on its way, so an exchange waits this long, ms. */
+/** How long a state exchange waits during a join burst, ms, because a join list is probably on its way. */
 const LIST_MS = 2000;
-/** While timers are late, a repair is postponed at most this often in a row. */
+/** While timers are late, a repair is postponed at most this many times in a row. */
 const SHED_MAX = 40;
 
 interface RepairParts {
@@ -147,8 +147,8 @@ export class RingRepair {
   }
 
   /**
-   * A new successor that sends us no heartbeat has missed the change that made us neighbours. If it has also missed the
-   * change of its own successor, nobody compares digests with it.
+   * Watches for the first heartbeat of a new successor. One that sends us no heartbeat has missed the change that made
+   * us neighbours. If it has also missed the change of its own successor, nobody compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -213,7 +213,7 @@ export class RingRepair {
     const { members, stats } = this.#context;
     const before = members.stateDigest;
     this.#refutations = stats.refutations;
-    // The peer may fail during the exchange, which then lasts until its timeout.
+    // Allow the next exchange soon: the peer may fail during this exchange, which then lasts until its timeout.
     this.#list.exchangeMs = nowMs + UNSETTLED_MS;
     this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
       this.#list.pause(atMs, members.stateDigest !== before),

@@ -84,7 +84,7 @@ export class TwoHop {
   /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
   prepare(): void {
     this.#leaders.findFollowers();
-    // Without queued updates, the next slice has a new leader only because members have joined.
+    // Without queued updates, a new leader of the next slice is only the result of joins, so it needs no catch-up.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 
@@ -101,7 +101,7 @@ export class TwoHop {
     if (!this.#isPaused) this.#tickAt(nowMs);
   }
 
-  /** A leader's timer gets no priority: if it fires late, the packets are only fuller. */
+  /** Schedules the next tick. A leader's timer gets no priority: if it fires late, the packets are only fuller. */
   #tickAt(ms: number): void {
     const { timers } = this.#context;
     timers.schedule(ms, TIMER.urgentNews, 0);

@@ -34,7 +34,10 @@ export class WatchTargets {
       emit({ type: 'unreached', name, by: 'stream' });
   }
 
-  /** The payload of our ack to a ping over a stream. A heartbeat opens a watch connection. */
+  /**
+   * The payload of our ack to a ping over a stream. A ping with the sequence number of a heartbeat opens a watch
+   * connection.
+   */
   readonly ackPayload = (seqNo: number, from: Address, local: Address | undefined): Uint8Array | null =>
     local && this.#parts.context.self.isFast && seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;
 

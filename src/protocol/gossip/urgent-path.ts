@@ -1,6 +1,6 @@
 /** This member's role for a membership update, which decides how the update is spread (protocol §24.4). */
 export const URGENCY = {
-  /** It is only gossiped. */
+  /** The update is only gossiped. */
   none: 0,
   /** We pass on an update that others have too. */
   passedOn: 1,

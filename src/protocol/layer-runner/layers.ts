@@ -31,8 +31,8 @@ const NO_BYTES = new Uint8Array(0);
 const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
 /**
- * The sender of a message, if its address belongs to no known member. It gets at most as many bytes as it has
- * sent. So nobody can use us to flood somebody else.
+ * Stands for the sender of a message whose address belongs to no known member. We send it at most as many bytes as it
+ * has sent, so that nobody can use us to flood somebody else.
  */
 class UnverifiedMember implements MemberRef {
   readonly name = '';
@@ -141,8 +141,8 @@ export class Layers {
   }
 
   /**
-   * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the
-   * sender, -1 when it is no member. `isKeepable`: nobody changes the message, and it fills most of its memory.
+   * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the sender, -1
+   * when it is not a member. `isKeepable`: nobody changes the message, and it fills most of its memory.
    */
   receive(
     nowMs: number,
@@ -371,8 +371,8 @@ export class Layers {
   }
 
   /**
-   * Passes something from a member to a layer. When the layer throws, only this message is dropped. Otherwise
-   * any member could stop the layer on all others.
+   * Passes something from a member to a layer. When the layer throws, only this message is dropped, and the layer keeps
+   * running. Otherwise any member could stop the layer on all other members.
    */
   #passTo(nowMs: number, running: Running, from: MemberRef, step: (layer: Layer) => void): void {
     this.#call(nowMs, running, (layer) => {

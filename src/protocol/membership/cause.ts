@@ -4,7 +4,9 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 export const SOURCE = {
   /** Packets. Other members got them too. We pass on what is new to us, unless the slice leaders do that. */
   packets: 0,
-  /** Packets from our own zone. Another relay has already announced here what they say about other zones. */
+  /**
+   * Packets from our own zone. What they say about other zones has already been announced in our zone by another relay.
+   */
   zonePackets: 1,
   /** An exchange in which a few rows differed. We pass them on like those of packets. */
   exchange: 2,

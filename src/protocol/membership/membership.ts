@@ -50,7 +50,7 @@ export class Membership {
   /** The failure detector sets this field and the next. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
-  /** Runs of slots that the last merge() took from a list. We need not announce these members. */
+  /** The runs of slots that the last merge() has added from a list of members. We need not announce these members. */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;
   readonly #queue: UpdateQueue;
@@ -263,7 +263,7 @@ export class Membership {
     if (!unverified.isUnverified(slot)) return;
     const wasLikelySpoofed = unverified.isLikelySpoofed(slot);
     unverified.onHeard(slot);
-    // Its join was not passed on, because it looked like one of the spoofed members. So do it now.
+    // We did not pass on this member's join, because it looked spoofed. Announce it now.
     if (wasLikelySpoofed && members.status(slot) === STATUS.alive) {
       this.#updates.announceMember(slot);
       this.#watcher.onChange(timers.nowMs, slot);
@@ -392,7 +392,7 @@ export class Membership {
   #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
     if (!this.#urgent.covers(slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
-    // Our zone hears of other zones only from its relays.
+    // Our zone hears of other zones only from its relays, so a relay treats such an update like its own.
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
@@ -452,7 +452,8 @@ export class Membership {
           break;
         }
         if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
-        // Our own update about our previous process has come back. A refutation now would overtake that update.
+        // This is our own update about our previous process, which has come back to us. Do not refute now, because the
+        // refutation would overtake that update.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#watcher.onRefuted(nowMs);

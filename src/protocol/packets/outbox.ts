@@ -25,7 +25,7 @@ export const SEND = {
 export const COMPOUND_HEADER_BYTES = 2;
 export const PART_BYTES = 2;
 /**
- * Bytes that a packet needs in the queue's section `out` beyond udpBufferBytes: for alignment, and for the
+ * The extra bytes beyond udpBufferBytes that a packet needs in the queue's section `out`: for alignment, and for the
  * lead message.
  */
 const PACKET_SLACK_BYTES = 16;

@@ -170,7 +170,7 @@ export class Streams {
   }
 }
 
-/** The sequence number of an ack from a stream; undefined when the message is no ack. */
+/** The sequence number of an ack from a stream; undefined when the message is not an ack. */
 export function ackSeqNo(message: Uint8Array): number | undefined {
   if (message[0] !== MESSAGE.ack) return undefined;
   const decoded = decodeMessage(message);

@@ -51,7 +51,7 @@ export class NameClaim implements Waiting {
   readonly #sequences: Sequences;
   readonly #streamPing: ProbeParts['streamPing'];
   readonly #onWon: (nowMs: number) => void;
-  /** Callbacks for the end of the claim. */
+  /** The callbacks that wait until the claim is decided. */
   readonly #waiting: ((nowMs: number) => void)[] = [];
   #stage: number = STAGE.settled;
   /** The other address at which our name is known. */
@@ -65,7 +65,8 @@ export class NameClaim implements Waiting {
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * An address at which nobody answered. If a member still lists us there, we repeat the update without probing again.
+   * An earlier address of our name at which nobody answered. If a member still lists us there, we repeat the leave
+   * announcement without probing again.
    */
   #empty: Address | undefined;
 

@@ -135,7 +135,8 @@ export class PhiMonitor {
 
   #ping(watch: Watch): void {
     const { members, self, stats } = this.#context;
-    // An ack that comes after the next ping does not count: it would be a late heartbeat.
+    // Release the previous ping. An ack that comes after the next ping does not count, because it would be a late
+    // heartbeat.
     if (watch.seqNo !== 0) this.#sequences.release(watch.seqNo);
     watch.seqNo = this.#sequences.allocate(watch);
     stats.probesSent++;

@@ -83,7 +83,7 @@ export class Acceptor {
     else this.#layers.receive(nowMs, slot, unicast.payload, true);
   }
 
-  /** The payload of a message, and the name that its sender claims. */
+  /** Extracts the payload of a message, and the name that its sender claims. */
   #open(message: Uint8Array): { readonly claimed: Uint8Array; readonly payload: Uint8Array } | undefined {
     const reader = new MsgpackReader(message, 1);
     const { length, from: claimed } = readUserHeader(reader);

@@ -46,7 +46,7 @@ const LONG_STEP_ROWS = 1024;
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
-/** Maximum number of addresses that are remembered for a full exchange next time. */
+/** Maximum number of addresses with which the next exchange is to be a full one, not a delta. */
 const DISTRUSTED_MAX = 1024;
 
 /** A message under construction. All drafts have the same object shape, which V8 handles much faster. */

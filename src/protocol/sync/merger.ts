@@ -195,7 +195,7 @@ export class Merger {
       if (problem !== undefined) return this.#finish(nowMs, job, left, problem);
       job.isChecked = true;
       this.#membership.expect(job.nodes, job.source);
-      // A short list is still indexed from the check.
+      // A short list is still indexed in the codec from the check, so it can be applied directly.
       if (job.nodes <= APPLY_NODES && indexed === job.nodes) left -= this.#apply(nowMs, job, job.nodes);
       else {
         job.at = 0;

@@ -12,8 +12,8 @@ const PINGS = 3;
 
 /**
  * Follows a member that has restarted at another address while we missed the end of its old process, usually because we
- * were moving too. Failure detection would take up to a minute: the others do not confirm a suspicion of a process that
- * they know has ended.
+ * were moving too. Without this, failure detection would take up to a minute: the others do not confirm a suspicion of
+ * a process that they know has ended.
  */
 export class Moves {
   readonly #context: Context;

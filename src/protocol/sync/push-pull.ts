@@ -306,7 +306,7 @@ export class PushPull {
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
-          // The list will already carry our own state to every member.
+          // The join list will carry our own state to every member anyway.
           if (
             problem === undefined &&
             isUnchanged &&

@@ -47,8 +47,8 @@ export class Reconnect {
       if (payload === undefined) return;
       const { members } = this.#context;
       const slot = members.find(name);
-      // Only its own refutation revives the member, so prompt one. Also mark it as heard, because a state omits members
-      // that look spoofed.
+      // A dead member is revived only by its own refutation, so prompt it to refute. Also mark it as heard from,
+      // because our state omits members that look spoofed.
       if (slot >= 0 && members.status(slot) === STATUS.dead) {
         this.#membership.onHeard(slot);
         this.#direct.warn(slot);

@@ -22,7 +22,7 @@ export function stringOffset(interner: Interner, id: number): number {
   return heap + (u32[entry + (INTERNER_ENTRY.offset >>> 2)] as number);
 }
 
-/** Length of an interned string. The id must be in use. */
+/** The length of an interned string. The id must be in use. */
 export function stringLength({ u32 }: Interner, id: number): number {
   return u32[internerEntry(u32, id) + (INTERNER_ENTRY.length >>> 2)] as number;
 }
@@ -82,7 +82,7 @@ export interface MemberAttributes {
 
 /**
  * Words 1 to 4 of the profile serve to validate the cache entry. They contain its versions, its port and an IPv4
- * address. They are fields with signed numbers, because V8 reads those fastest.
+ * address. They are stored as fields with signed numbers, because V8 reads those fastest.
  */
 interface KnownAttributes extends MemberAttributes {
   readonly word1: number;
@@ -182,8 +182,8 @@ export function profilesOf(profiles: Interner): Profiles {
 }
 
 /**
- * Name ids of members by the address where an engine has found them. So only one of the engines that share an
- * interner has to search for an address. Check before use whether the member is still there.
+ * A cache of members' name ids, by the address at which an engine has found them. The engines that share an interner
+ * share it, so only one of them has to search for an address. Check before use whether the member is still there.
  */
 export function namesByAddress(names: Interner): Map<number | string, number> {
   let known = allAddresses.get(names);

@@ -57,7 +57,7 @@ export class JoinBurst {
   readonly #listener: JoinBurstListener;
   #settledMs = Number.NEGATIVE_INFINITY;
   #isBatched = false;
-  /** The member that we joined through; undefined once a list has come. */
+  /** The address of the member that we joined through; undefined once a join list has arrived. */
   #from: Address | undefined;
 
   constructor(members: TableView, listener: JoinBurstListener) {
@@ -112,7 +112,7 @@ export class JoinBurst {
     this.#listener.onListMerged(nowMs, slots);
   }
 
-  /** A member has failed or left. */
+  /** Call this when a member has failed or left. */
   onGone(nowMs: number, slot: number): void {
     if (this.#from === undefined || nowMs >= this.expectedMs) return;
     if (!sameEndpoint(this.#members.address(slot), this.#from)) return;

@@ -1,5 +1,6 @@
 /**
- * Up to this many members the summary is updated at every change of the table; above, at most once a second.
+ * In a table of up to this many members the summary is updated at every change. In a larger table it is updated at most
+ * once a second.
  */
 const SMALL_TABLE = 2000;
 const REMAKE_MS = 1000;
@@ -25,7 +26,7 @@ export class Summary<T> {
     this.#make = make;
   }
 
-  /** For a large table the result may be a second old. */
+  /** Returns the summary. For a large table it may be a second old. */
   read(nowMs: number): T {
     const { changeCount, count } = this.#table;
     const isDue = count <= SMALL_TABLE || nowMs - this.#madeMs >= REMAKE_MS;

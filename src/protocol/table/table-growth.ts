@@ -10,9 +10,9 @@ import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import type { Context } from './context.ts';
 
 /**
- * A large table or interner grows to this many members at once, because the next copy would stall the engine. Memory
- * that is never written costs nothing. An interner gets one block of each size that a member can use, for each member.
- * So its heap never fills, however the lengths of metadata change.
+ * A large table or interner grows to this many members in one step, because copying it again later would stall the
+ * engine. Memory that is never written costs nothing. An interner gets one block of each size that a member can use,
+ * for each member. So its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** The sizes from which a table (rows) and an interner (ids) count as large. */
@@ -92,7 +92,7 @@ function grow(interner: Interner, membersMax: number): void {
   const ids = u32[HEADER.live >>> 2] as number;
   const usedBytes = internerUsedBytes(interner.arena);
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
-  // A member that changes needs a second id for a moment.
+  // Leave spare ids, because a member that changes needs a second id for a moment.
   const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
   interner.setArena(
     grownInternerArena(interner.arena, {

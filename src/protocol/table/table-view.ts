@@ -25,7 +25,9 @@ const ADDRESSES_MIN = 4096;
 /** At most this many IPs per second are looked up by a scan of the table. Further lookups use a map. */
 const SEARCHES_MAX = 8;
 
-/** The usual bytes of a name and a profile, and the total excess over that at which rows count as long. */
+/**
+ * The usual size of a name and a profile, bytes, and how far all rows together must exceed that size to count as long.
+ */
 const USUAL_BYTES = 64;
 const LONG_BYTES = 1048576;
 
@@ -87,7 +89,7 @@ export class TableView {
   get stateDigest(): number {
     return this.#word(TABLE.stateDigest);
   }
-  /** The same digests with 64 bits. */
+  /** The 64-bit form of these digests, as two u32 each. */
   get nameSums(): [number, number] {
     return [this.nameDigest, this.#word(TABLE.secondNameDigest)];
   }

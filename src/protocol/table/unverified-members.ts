@@ -98,7 +98,7 @@ export class UnverifiedMembers {
     this.#rate(-1);
   }
 
-  /** A member did not answer a probe. */
+  /** Call this when a member did not answer a probe. */
   onSilence(slot: number): void {
     if (this.isUnverified(slot)) this.#rate(1);
   }
@@ -148,7 +148,7 @@ export class UnverifiedMembers {
     return next - first;
   }
 
-  /** A protocol period begins. */
+  /** Call this at the start of each protocol period. */
   tick(): void {
     if (this.#isFlooded) this.countHeard();
   }
@@ -167,8 +167,8 @@ export class UnverifiedMembers {
   #rate(change: number): void {
     this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + change));
     const wasFlooded = this.#isFlooded;
-    // We stay flooded until the score is back at 0, so that a real member among the spoofed ones changes
-    // nothing.
+    // We stay flooded until the score is back at 0, so that a single real member among the spoofed ones does not end
+    // the flood.
     this.#isFlooded = this.#score >= FLOOD_FROM || (wasFlooded && this.#score > 0);
     if (this.#isFlooded === wasFlooded) return;
     if (this.#isFlooded) this.#enterFlood();

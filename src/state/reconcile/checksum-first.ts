@@ -25,7 +25,10 @@ const FLAG = {
   gappy: 8,
 } as const;
 const FLAGS_ALL = 15;
-/** Above this number of differences per writer, listing all writers is cheaper than listing ranges. */
+/**
+ * Above this ratio of differing records to writers, comparing the versions of all writers is cheaper than comparing
+ * ranges.
+ */
 const MANY_PER_WRITER = 1 / 16;
 
 export interface ChecksumFirstPlan {
@@ -124,7 +127,7 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // When the versions show no difference, the difference lies among the writes that both sides cover.
+      // When comparing versions has found nothing, the difference must lie among the writes that both sides cover.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }
@@ -143,7 +146,7 @@ export class ChecksumFirstConversation implements Conversation {
     const { log } = this.#store;
     const isAnswer = (theirs.flags & (FLAG.equal | FLAG.foreign)) !== 0;
     const isAfter = (theirs.flags & FLAG.afterVersions) !== 0;
-    // Sums are allowed at the start and after versions, but never twice at the same point. Otherwise two
+    // A message with sums is allowed at the start and after versions, but never twice at the same point. Otherwise two
     // sides could continue for ever.
     const isInTurn = isAnswer
       ? this.#isWaiting

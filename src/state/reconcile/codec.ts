@@ -192,7 +192,7 @@ export class EntryWriter {
 
   /** Writes a version with at most `runs` of its runs. */
   version({ writer, max, gc, ahead }: WriterVersion, runs = 0): void {
-    // A writer has one version, which follows its records, so caching its name would rarely save bytes.
+    // Do not cache the name. A writer has only one version, which follows its records, so that would rarely save bytes.
     this.#name(writer);
     this.#out.varint(max);
     this.#out.varint(gc);
@@ -242,7 +242,10 @@ let fields = new Int32Array(0);
 
 interface Writer {
   readonly name: string;
-  /** A name that is not ASCII may not re-encode to the received bytes, so the kernel's hash of it cannot be used. */
+  /**
+   * True when the name is ASCII. Any other name may not re-encode to the received bytes, so the kernel's hash of it
+   * cannot be used.
+   */
   readonly isAscii?: boolean;
   sequence: number;
 }

@@ -389,7 +389,7 @@ export class RangeConversation implements Conversation {
   /** Makes a message of the collected parts. More may follow. */
   #say(draft: RangeDraft): Uint8Array {
     const hasMore = this.#tasks.length > 0;
-    // Only messages with records are sent several in a row. Sums and lists should be answered first.
+    // Only messages with records may be sent several in a row. A message with sums or lists should be answered first.
     const isStream = this.#exchangeState.stream(hasMore && draft.entries > 0);
     if (hasMore) return this.#send(draft, isStream ? RANGE_FLAG.stream : RANGE_FLAG.more, undefined, []);
     const roots = this.#roots();

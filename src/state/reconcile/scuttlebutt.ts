@@ -109,7 +109,7 @@ export class ScuttlebuttConversation implements Conversation {
     const digest: WriterVersion[] = [];
     const all = this.#store.log.versions();
     let capacity = this.#exchangeState.budgetBytes - HEAD_BYTES;
-    // Not everything fits, so start at a different place each time.
+    // When not all versions fit, start at a different place each time.
     const start = all.length > 0 && bytesOfAll(all) > capacity ? this.#salt % all.length : 0;
     for (let i = 0; i < all.length; i++) {
       const version = all[(start + i) % all.length] as WriterVersion;
@@ -168,8 +168,8 @@ export class ScuttlebuttConversation implements Conversation {
       if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
-      // The peer may also lack records of writers that the opening did not mention. Such a record can replace one of
-      // another writer.
+      // The peer may also lack records of writers that the opening did not mention. Such a record can replace a record
+      // of another writer.
       if (step === 0) {
         this.#covers = [];
         this.needsFull = true;

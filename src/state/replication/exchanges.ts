@@ -15,14 +15,14 @@ import { Retransmission } from './retransmission.ts';
 const ACCEPTED_MAX = 8;
 /** Approximate bytes of messages per stream. */
 const BATCH_BYTES = 256 * 1024;
-/** An exchange without any activity ends after this time, ms. */
+/** The timeout for an exchange without any activity, ms. */
 const SILENCE_MS = 15_000;
 /** The number of finished exchanges whose last packet is kept, so that it can be resent if it was lost. */
 const FINISHED_MAX = 64;
 
 /**
- * First byte of a message's head. `last`: the sender expects no answer. `over`: the exchange has ended. It is sent in
- * case the other side still waits for an answer.
+ * The flags in the first byte of a message's head. `last` means that the sender expects no answer. `over` means that
+ * the exchange has ended, and is sent in case the other side still waits for an answer.
  */
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
 /** The upper three bits of that byte are the number of a packet. */
@@ -50,7 +50,7 @@ export interface ExchangeReport {
   readonly problem: string | undefined;
   /** The messages and records that were exchanged. */
   readonly stats: ConversationStats;
-  /** Half the number of messages for which one side waited. */
+  /** The number of round trips: half the number of messages for which one side had to wait. */
   readonly roundTrips: number;
   /** How long the exchange took, ms. */
   readonly durationMs: number;

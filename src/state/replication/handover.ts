@@ -2,7 +2,10 @@ import type { Prng } from '../../util/prng.ts';
 import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS, STALLED_MS } from './comparisons.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 
-/** A transfer ends after this time, ms, even if it makes progress: the process is about to be killed. */
+/**
+ * The time limit of a handover, ms. It applies even if the transfer makes progress, because the process is about to be
+ * killed.
+ */
 const HANDOVER_MS_MAX = 30_000;
 
 export interface HandoverRequest {

@@ -7,7 +7,7 @@ import type { ReplicaPeers } from './replica-peers.ts';
  * was compared with.
  */
 const ESTABLISHED_MS = 10_000;
-/** Copies that were opened within this time of each other, ms, are equally new. */
+/** Two copies of a map count as equally new when they were opened within this many ms of each other. */
 const TOGETHER_MS = 1000;
 /** The number of members that are asked at once whether they have just opened the map. */
 const ASKED_AT_ONCE = 32;
@@ -108,7 +108,10 @@ export class InitialSync {
     return true;
   }
 
-  /** In a deploy, all compared replicas may be as new as ours. Returns true while we wait for the oldest replica. */
+  /**
+   * Also compares with the oldest replica, because in a deploy all replicas compared so far may be as new as ours.
+   * Returns true while we wait for the oldest replica.
+   */
   #askOldest(nowMs: number): boolean {
     if (this.#port.ageMs(nowMs) >= ESTABLISHED_MS) return false;
     const oldest = this.#peers.oldest();

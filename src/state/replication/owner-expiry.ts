@@ -3,7 +3,7 @@ import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import type { Peer } from './peers.ts';
 
-/** The records of an expired owner are refused for this long, ms, in case a member that was away brings them. */
+/** How long the records of an expired owner are refused, ms, in case a member that was away brings them back. */
 const REFUSED_MS = 3_600_000;
 /** The maximum number of owners in one message. The others follow after the next exchange. */
 const NAMES_MAX = 1024;

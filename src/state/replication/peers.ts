@@ -76,7 +76,7 @@ export class PeerTracker {
   note(member: MemberLike): boolean {
     const { name } = member;
     if (member.replicates) this.#changed.set(name, member);
-    // A live member that is no peer becomes one only with a later event, or with a record.
+    // A live member that is not a peer becomes a peer only with a later event, or with a record.
     else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
       this.#changed.set(name, undefined);
     return this.#changed.has(name);

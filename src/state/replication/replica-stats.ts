@@ -14,7 +14,7 @@ export interface ReplicaStats {
   exchangesFailed: number;
   /** Applied records that came by gossip. */
   entriesByRumor: number;
-  /** Applied records that came by anti-entropy. */
+  /** Applied records that came through an anti-entropy exchange. */
   entriesByExchange: number;
   /** Unreadable messages. */
   messagesRefused: number;

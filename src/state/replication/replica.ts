@@ -35,7 +35,7 @@ export interface ReplicaOptions extends SpreaderOptions {
   /** How long the records of a node are kept after it is gone, ms. */
   readonly ownerTtlMs: number;
   readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
-  /** Only the members of one zone share the map. */
+  /** True when only the members of one zone share the map. */
   readonly isLocal: boolean;
   /** True to skip routine exchanges inside a zone while the ring's heartbeats compare the map's checksum. */
   readonly reliesOnRing?: boolean;
@@ -114,7 +114,7 @@ export class Replica {
   #given = 0;
   /** The latest stamp in the oldest restored snapshot; 0 without one. */
   restoredMs = 0;
-  /** Number of calls of hold() that are not released, and the messages that wait for that. */
+  /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
   #holds = 0;
   readonly #held: [from: string, message: Uint8Array][] = [];
 
@@ -521,15 +521,16 @@ export class Replica {
    */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;
-    // After a short uptime, or with an old snapshot, we may lack parts that other members have.
+    // Fold only up to the time for which we have all writes. After a short uptime, or with an old snapshot, we may lack
+    // parts that other members have.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
     if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
 
   /**
-   * A member whose tombstone sum is missing or different lacks tombstones, or runs an older release and lacks the map.
-   * So compare with one of these members.
+   * Compares with one of the members whose tombstone sum is missing or different. Such a member lacks tombstones, or
+   * runs an older release and lacks the map.
    */
   #askMissing(nowMs: number): void {
     const { missing } = this.#collector;

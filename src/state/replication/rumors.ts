@@ -35,7 +35,7 @@ export interface RecordName {
  */
 export class RecordRumors {
   readonly #store: MapStore;
-  /** By slot, so that a newer update replaces an older one. */
+  /** The records to spread, by slot, so that a newer update replaces an older one. */
   readonly #hot = new Map<number, Hot>();
   /** The number of records that were left out because too many were waiting. */
   dropped = 0;

@@ -74,7 +74,7 @@ export class Spreader {
   readonly #gossip: RecordRumors;
   readonly #hub: HubRoute;
   readonly #remoteZones = new Map<string, RecordRumors>();
-  /** Nothing is sent before these times. */
+  /** The earliest times for the next direct send and the next gossip round. */
   #onceMs: number;
   #gossipMs: number;
   /** When we compare the map with the other zones. undefined means that the next tick has to plan the comparison. */
@@ -210,8 +210,8 @@ export class Spreader {
   }
 
   /**
-   * The ring does not repair across zones. So one member of the writer's zone checks that the other zones have the
-   * record.
+   * Plans a comparison with the other zones. The ring does not repair across zones. So one member of the writer's zone
+   * checks that the other zones have the record.
    */
   #planComparison(writer: string): void {
     const { near, remoteZones } = this.#peers;
@@ -219,7 +219,10 @@ export class Spreader {
     if (this.isRepaired && isFirst(this.#store.node, near.names)) this.#compareMs = undefined;
   }
 
-  /** A writer's first record can overtake its announcement of maps, and then its zone is not known here. */
+  /**
+   * True when a record came from another zone. A writer's first record can overtake its announcement of maps, and then
+   * its zone is not known here.
+   */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (
       by === 'relay' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))

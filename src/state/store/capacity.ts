@@ -7,7 +7,7 @@ import { type RecordKey, SPACE } from './record.ts';
  * replica, so concurrent writes exceed the limits together, and refusing them would lose confirmed writes.
  */
 export const REPLICA_SHARE = 2;
-/** Overwriting may take a full map up to this share of `totalBytes`. It leaves room for concurrent overwrites. */
+/** Overwrites may grow a full map up to this multiple of `totalBytes`. This leaves room for concurrent overwrites. */
 const OVERWRITE_SHARE = 1.5;
 /** Tombstones have a separate budget: as many as `records`, and this share of `totalBytes`. */
 const TOMBSTONE_BYTES_SHARE = 0.25;

@@ -46,7 +46,7 @@ export class CounterFolds {
     this.keptMs = Math.max(KEPT_MS_MIN, retentionMs);
   }
 
-  /** The key for our next addition. We stop writing to a part long before any member may compact it. */
+  /** The key for our next addition. We switch to a new part long before any member may fold the old one. */
   ownKey(name: Uint8Array): Uint8Array {
     const store = this.#store;
     const { writer, sequence } = store.nextWrite(SPACE.counter);

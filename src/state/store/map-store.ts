@@ -41,7 +41,7 @@ import { Tombstones } from './tombstones.ts';
 
 const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
 const NO_PAYLOAD = new Uint8Array(0);
-/** The value of a dormant tombstone that became active again. */
+/** The value that is written for a dormant tombstone that becomes active again. */
 const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD });
 /** Longest value of a horizon, and of a part or fold of a counter, whatever `valueBytes` is. */
 const BOOKKEEPING_BYTES = 64;
@@ -268,7 +268,7 @@ export class MapStore implements ReconcileStore {
         this.#noteConflict(held, entry, key);
         return this.#cover(entry);
       }
-      // The held record comes from a snapshot, and waits for the vote that shows whose clock is wrong.
+      // The stored record (`held`) comes from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
       if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
@@ -326,7 +326,8 @@ export class MapStore implements ReconcileStore {
     }
     const limitMs = this.#limitMs(wallMs);
     if (!isAhead(entry, limitMs)) return true;
-    // Report only a stamp that is ahead. A value that expired too early is not the fault of its writer's clock.
+    // Report a clock problem only for a stamp that is ahead. A value that expired too early is not the fault of its
+    // writer's clock.
     if (timeMs > limitMs) clockRefused?.(nodeOf(writer), timeMs - wallMs);
     return false;
   }
@@ -559,7 +560,7 @@ export class MapStore implements ReconcileStore {
     isLocal: boolean,
   ): void {
     if (!this.#isWatched || key.space === SPACE.horizon) return;
-    // A tombstone for a value that nobody here has seen is no change.
+    // Do not report a tombstone for a value that this replica has never had, because nothing changes for the program.
     if (type !== 'set' && previous === undefined) return;
     const payload = type === 'set' ? payloadOf(this.read(slot)) : undefined;
     this.#options.changed?.({ key, type, payload, previous, node: nodeOf(writer), isLocal });

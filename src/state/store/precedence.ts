@@ -51,7 +51,7 @@ export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
 
 /** True when two nodes have written a shared key, and the winning node had not seen the losing write. */
 export function isConflict(winner: StateEntry, loser: StateEntry, { space }: RecordKey): boolean {
-  // Two deletions are no conflict.
+  // Two deletions do not conflict.
   if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
   if (winner.writer === loser.writer) return false;
   const base = decodeValue(winner.value)?.base;

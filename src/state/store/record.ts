@@ -70,7 +70,7 @@ export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Ui
   return concatBytes([Uint8Array.of(space, group.length & 255, group.length >>> 8), group, rest]);
 }
 
-/** Returns undefined when this is no valid key of a map. */
+/** Parses a record's key. Returns undefined when it is not a valid key of a map. */
 export function parseKey(key: Uint8Array): RecordKey | undefined {
   const space = key[0] as Space;
   if (space === SPACE.shared) return new RecordKey(key, 1);

@@ -132,7 +132,8 @@ export class Restamper {
     if (compareStamps(seen, held) <= 0 || compareStamps(seen, entry) < 0) return false;
     if (entry.writer === held.writer) return entry.sequence < held.sequence;
     if (this.#store.table.log.isCovered(entry.writer, entry.sequence)) return true;
-    // A stamp from a clock that was ahead says nothing about the writes that were made since.
+    // Ignore a stamp that lies in the future: it came from a clock that was ahead, and says nothing about the writes
+    // that were made since.
     return seen.timeMs <= this.#store.wallMs && compareStamps(latestSeen(entry), entry) === 0;
   }
 
