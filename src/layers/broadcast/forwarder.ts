@@ -18,10 +18,7 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/**
- * The retransmission backoff for a member that we send to directly, without a delegate, in multiples of the ack
- * timeout.
- */
+/** The retransmission backoff for a member that we send to directly (no delegate), in units of the ack timeout. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
@@ -51,15 +48,9 @@ const EARLIER_WAITS = 2;
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
-/**
- * Maximum payload for a member without this layer, bytes: the most that its own broadcasts can carry in a packet of
- * 1,400 bytes.
- */
+/** The payload limit for a member without this layer: what its own broadcasts carry in a 1,400-byte packet. */
 const PLAIN_BYTES_MAX = 1384;
-/**
- * The maximum number of members that may wait for our report. Few ever ask, because all members choose the same
- * delegates.
- */
+/** The maximum number of members that may wait for our report. Few ask, as all members choose the same delegates. */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
@@ -429,10 +420,7 @@ export class Forwarder {
     return !this.#message.isBatch || this.#parts.port.readsBatches?.(member) === true;
   }
 
-  /**
-   * Sends the message to a member without this layer. Such members get only what fits in a packet, and answer no
-   * requests.
-   */
+  /** Sends the message to a member without this layer, if it fits in a packet. Such members answer no requests. */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isRequest, isPart, isBatch } = this.#message;
     if (isRequest || isPart) return;
@@ -441,7 +429,7 @@ export class Forwarder {
         this.#parts.port.sendPlainBroadcast(to, entryIdOf(this.id, index), origin, entry);
   }
 
-  /** The ack timeout, ms. `to` is the member from which we expect the answer; undefined stands for a nearby member. */
+  /** The ack timeout for the member `to`, ms. Without `to`, it is the timeout for a nearby member. */
   #waitMs(to?: MemberRef): number {
     return Math.max(this.#packetWaitMs(to), this.isLong ? this.#parts.timeouts.streamMs : 0);
   }
@@ -458,10 +446,7 @@ export class Forwarder {
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
-  /**
-   * True for a member of another zone. WAN links are slow, so a short timeout must not cause a retransmission across
-   * them.
-   */
+  /** True for a member of another zone. Its WAN link is slow, so a short timeout would retransmit too early. */
   #isFar(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.zoneOf(member) !== zones.own;
@@ -478,10 +463,7 @@ export class Forwarder {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
-  /**
-   * Returns an extended deadline. When nobody at all has answered, the network is slower than we thought, so we wait
-   * longer, once.
-   */
+  /** Extends the wait once when nobody at all has answered, because the network is then slower than we thought. */
   #patientUntilMs(nowMs: number): number {
     if (this.#hasAnswers || this.#tasks.length < SEVERAL) return 0;
     this.#slowUntilMs ??= nowMs + SLOW_WAITS * this.#waitMs();
@@ -540,9 +522,7 @@ export class Forwarder {
     if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(task);
   }
 
-  /**
-   * Reports the members of an unreachable (lost) zone as silent at once. Waiting for them would only delay the report.
-   */
+  /** Reports the members of an unreachable zone as silent at once, because waiting would only delay the report. */
   #writeOffIfLost(task: Task): void {
     const { places } = this.#parts.port.view;
     const [first, end] = task.single ? [0, 1] : rangeOf(places, task.interval);

@@ -92,7 +92,7 @@ function grow(interner: Interner, membersMax: number): void {
   const ids = u32[HEADER.live >>> 2] as number;
   const usedBytes = internerUsedBytes(interner.arena);
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
-  // Leave spare ids, because a member that changes needs a second id for a moment.
+  // Leave one spare id, because a member that changes needs a second id for a moment.
   const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
   interner.setArena(
     grownInternerArena(interner.arena, {
