@@ -92,11 +92,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
-  /** Requested just before the node stops, so that stats() keeps working afterwards. */
+  /** The statistics, requested just before the node stops, so that stats() keeps working afterwards. */
   #lastStats: Promise<ClusterStats> | undefined;
   #forgetSignal: () => void = () => {};
   #snapshot: MemberSnapshot;
-  /** Set before a program gets the cluster. */
+  /** Creates the driver of the maps. It is set before a program gets the cluster. */
   #driveMaps!: () => MapDriver;
   readonly #warn: MapWarning = (code, fields, message) =>
     warn(this.#logger, code, { cluster: this.name, ...fields }, message);
@@ -281,8 +281,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * encryption add. Above about 1,400 bytes it is fragmented, and one lost fragment loses it all. With `reliable` a
    * stream carries up to 20 MiB: resolves when it is written, or rejects with ERR_STREAM_FAILED.
    *
-   * With `keys`, nobody can record a message between hearsay members and send it again. This does not protect
-   * messages to and from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
+   * With `keys`, messages between hearsay members are protected against replay. This does not protect messages to and
+   * from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
    */
   async send(
     to: Member | string,
@@ -293,8 +293,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Calls `listener` with each message that send() or broadcast() sent with this `topic`. Such messages are
-   * no 'message' events. Returns a function that ends the subscription.
+   * Calls `listener` with each message that send() or broadcast() sent with this `topic`. Such messages cause no
+   * 'message' events. Returns a function that ends the subscription.
    */
   subscribe(topic: string, listener: TopicListener): () => void {
     return this.#dispatch.subscriptions.add(topic, listener);
@@ -352,9 +352,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Estimated round trip between any two members, ms. Sends nothing: acks carry the coordinates it needs.
-   * undefined while this node has not probed both, or when one runs neither hearsay nor Serf. Members of
-   * another zone are as far as their zone.
+   * Estimated round trip between any two members, ms. Sends nothing: acks carry the coordinates it needs. undefined
+   * while this node has not probed both, or when one runs neither hearsay nor Serf. Members of another zone get the
+   * distance of their zone.
    */
   async rtt(a: Member | string, b: Member | string = this.name): Promise<number | undefined> {
     return roundTripOf(this, nameArgument(this, 'a', a), nameArgument(this, 'b', b));
@@ -446,9 +446,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * The living member that has run for the longest time, the same on every node that sees the same members:
-   * the simplest way to have one leader. A hint, not a lock. It changes only when that member leaves or is
-   * declared dead. Age is `startedAt`; members without one count as young, and the first name wins.
+   * The living member that has run for the longest time, the same on every node that sees the same members: the
+   * simplest way to have one leader. A hint, not a lock. It changes only when that member leaves or is declared dead.
+   * Age is `startedAt`; members without one count as young, and names break ties.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
     return oldestOf(this.members({ all: true }), options);

@@ -52,8 +52,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly joinTimeoutMs?: number | undefined;
   /**
-   * Values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's detection
-   * times and none of the ring's.
+   * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's
+   * detection times and none of the ring's.
    */
   readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */
@@ -93,7 +93,7 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    *   3. `verifyIncoming: true` (or omitted): from now on plain text is refused.
    */
   readonly verifyIncoming?: boolean | undefined;
-  /** With `keys`: true (default) encrypts what is sent, false sends plain text (round 1 above). */
+  /** With `keys`: true (default) encrypts what is sent, false sends plain text (round 1 in `verifyIncoming`). */
   readonly verifyOutgoing?: boolean | undefined;
   /** Separates clusters that share a network, at most 255 bytes. Default none. */
   readonly label?: string | undefined;
@@ -162,8 +162,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
 export interface RuntimeSettings {
   readonly name: string;
   /**
-   * Where the name comes from: the program; the host name with the port; or, when another machine has the
-   * same host name, also the address.
+   * Where the name comes from. 'given': from the program. 'host': the host name with the port. 'address': the same plus
+   * the address, because another machine has the same host name.
    */
   readonly naming: 'given' | 'host' | 'address';
   /** undefined: the first free default port. */
@@ -185,7 +185,7 @@ export interface RuntimeSettings {
   readonly delegateVersions: { readonly min: number; readonly max: number; readonly current: number };
   readonly serfPool: boolean;
   readonly backend: 'auto' | 'native' | 'js' | undefined;
-  /** URL; '' when it is unknown. */
+  /** The URL of the worker file; '' when it is unknown. */
   readonly workerFile: string;
   readonly transport: 'auto' | 'dgram' | 'batched';
   readonly rngSeed: number;
@@ -197,7 +197,7 @@ export interface RuntimeSettings {
   readonly probeEvents: boolean;
 }
 
-/** What cannot be sent to another thread. Only an inline cluster can have more than `lookUp`. */
+/** The options that cannot be sent to another thread. A cluster with a worker thread can use only `lookUp`. */
 export interface RuntimeHooks {
   readonly lookUp?: SeedLookup;
   readonly transport?: Transport;

@@ -15,7 +15,7 @@ const CALL_COST_BYTES = 1024;
 const QUICK_TRIES = 2;
 const PAUSE_MIN_MS = 5;
 const PAUSE_MAX_MS = 100;
-/** Every nth try goes to the target, in case the hints form a cycle. */
+/** Every nth try ignores the hints and goes to the host that should own the shard, in case the hints form a cycle. */
 const TARGET_TRY = 6;
 
 export interface CallSettings {
@@ -32,7 +32,7 @@ interface Call {
   readonly beganMs: number;
   readonly key: string;
   readonly body: Uint8Array;
-  /** Set for a call from an `answer` that a handoff waits for. */
+  /** Set for a nested call: one that is made by an `answer` for which a handoff is waiting. */
   readonly priority: number | undefined;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: Error) => void;

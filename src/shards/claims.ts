@@ -11,14 +11,17 @@ import { Takeover } from './takeover.ts';
 
 /** The hosts must be unchanged for this long before the first claim, so that all of them meet first, ms. */
 const STABLE_MS = 1000;
-/** Replaces STABLE_MS with a quorum, and applies to every claim, ms. The lease of a dead host must expire first. */
+/**
+ * With a quorum, the hosts must be unchanged for this long before every claim, not only the first, ms. It replaces
+ * STABLE_MS, because the lease of a dead host must expire first.
+ */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
 /** A claim that could not complete is retried after a random backoff, whose mean doubles in this range, ms. */
 const BACKOFF_MIN_MS = 20;
 const BACKOFF_MAX_MS = 200;
 /** When a first claim has waited this long to hear from a member, a warning names that member, ms. */
 const UNINFORMED_WARNING_MS = 10_000;
-/** A timer may fire a little early. */
+/** Margin for timers, which may fire a little early, ms. */
 const TIMER_SLACK_MS = 2;
 
 /** What claims need from their host. */
@@ -34,15 +37,16 @@ export interface ClaimPort {
 type Round = ReadonlyMap<Host, readonly Finding[]>;
 
 /**
- * Only a claim creates a shard or revives a copy in doubt. It surveys all hosts twice, because one round
- * could miss a copy that moves between two hosts while they are asked.
+ * Runs the claims of a host. A claim is the only way to create a shard, or to revive a copy in doubt (one that another
+ * host may have replaced). It surveys all hosts twice, because one round could miss a copy that moves between two hosts
+ * while they are asked.
  */
 export class Claims {
   /** The last known owner of each shard that this host lacks. */
   readonly owners = new Map<number, string>();
   /** The copies in doubt, and the shards that this host should have and lacks. */
   readonly wanted = new Set<number>();
-  /** Ids in the running claim. */
+  /** The ids of the shards in the running claim. */
   readonly #claiming = new Set<number>();
   readonly #context: Context;
   readonly #copies: Copies;
@@ -233,7 +237,8 @@ export class Claims {
     if (host.version) {
       own.rival = host;
       copies.onChange(own.id);
-      // A host of version 1 cannot compare copies. Within a generation its copy descends from ours, so nothing is lost.
+      // A host with protocol version 1 cannot compare copies. If its copy has the same generation, it descends from
+      // ours, so removing ours loses nothing.
     } else if (epoch[0] === own.epoch[0]) copies.remove(own);
     else if (hosts.view.target(own.id)?.name !== port.node) copies.drop(own, 'conflict');
   }

@@ -44,7 +44,7 @@ export class Contacts {
     return this.#confirmations.get(member)?.sentMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Tells the engine whom to probe, if that has changed or with `isForced`. */
+  /** Tells the engine which members to probe. Does so only if that list has changed, or if `isForced` is set. */
   update(isForced = false): void {
     let hasChanged = isForced;
     for (const [holder, known] of this.#holders) {

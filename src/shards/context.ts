@@ -55,7 +55,7 @@ export class Context {
   };
   record: HostRecord;
   isStopped = false;
-  /** Running timers, with what stop() calls in their place. */
+  /** The running timers. Each maps to the callback that stop() calls instead of the timer's own. */
   readonly #timers = new Map<() => void, (() => void) | undefined>();
   readonly #warnedMs = new Map<string, number>();
 

@@ -43,7 +43,7 @@ class Batch {
   isCutOff = false;
 }
 
-/** The time between one `gain` and its `lose`. */
+/** One open period of a copy, from a `gain` to its `lose`. */
 interface Activation {
   readonly abort: AbortController;
   value: unknown;
@@ -60,16 +60,19 @@ export class Copy {
   epoch: Epoch;
   lineage: Lineage;
   phase: ShardPhase = 'packed';
-  /** Set only while the copy is not open. */
+  /** The serialized state. It is set only while the copy is not open. */
   state: Uint8Array | undefined;
   activation: Activation | undefined;
-  /** Another host may serve the shard, so the copy is in doubt, or will be when it is closed. */
+  /** True when another host may be serving the shard. The copy is then in doubt, or will be once it is closed. */
   isSuspended = false;
   /** For a copy in doubt: the host at which a survey has found another copy. */
   rival: Host | undefined;
-  /** For a copy that this host has created empty: the hosts that it asked, and when, ms since 1970. */
+  /**
+   * Set for a copy that this host has created empty: the hosts that it surveyed beforehand, and the time, ms since
+   * 1970.
+   */
   creation: { readonly view: View; readonly at: number } | undefined;
-  /** A task is working on it. */
+  /** True while a task has exclusive access to the copy. */
   isBusy = false;
   /** `lose` has failed, so the copy goes on without its state. */
   isStateLost = false;
@@ -106,7 +109,7 @@ export class Copy {
 
 /** The copies of a host. Only this class calls the callbacks of the program. */
 export class Copies {
-  /** The shards that this host does not claim yet. */
+  /** The shards that this host will not claim again until their retry delay has passed. */
   readonly abandoned = new Set<number>();
   /** Failures of `gain` or of the job in a row. */
   failures = 0;
@@ -153,7 +156,10 @@ export class Copies {
     return this.#copies.get(copy.id) === copy;
   }
 
-  /** If two surveys see the same version, the shard has not passed through this host between them. */
+  /**
+   * Returns the shard's change counter on this host. If two surveys see the same version, the shard has not passed
+   * through this host between them.
+   */
   version(id: number): number {
     return this.#versions.get(id) ?? 0;
   }
@@ -288,9 +294,9 @@ export class Copies {
   }
 
   /**
-   * Waits for the running calls of a shard that is handed over. Calls that are already running are not tracked, so
-   * their nested calls cannot be recognized, and the shard stays open until they have ended. After that it admits only
-   * nested calls.
+   * Waits for the running calls of a shard that is handed over. The calls that were running before the handoff are not
+   * tracked, so their nested calls cannot be recognized. The shard therefore admits all calls until those have ended,
+   * and afterwards only nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {
     const activation = copy.activation as Activation;
@@ -375,7 +381,7 @@ export class Copies {
   }
 
   #run({ value }: Activation, from: string, { key, data: given, headers }: ParsedCall): unknown {
-    // It is bytes unless the host has ACTOR_HOOKS.
+    // The answer is bytes, unless the host has ACTOR_HOOKS.
     const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;
@@ -390,7 +396,7 @@ export class Copies {
     for (const { activation } of this.all()) activation?.abort.abort();
   }
 
-  /** The cluster has stopped. */
+  /** Called when the cluster has stopped. */
   stop(): void {
     for (const copy of this.all()) this.remove(copy);
     this.losses.report();
@@ -408,7 +414,7 @@ export class Copies {
     });
   }
 
-  /** Resolves when a job has ended. One that fails before it is aborted is started again. */
+  /** Resolves when a job has ended. A job that fails before it is aborted is started again. */
   async #watch(copy: Copy, job: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
     const { clock } = this.#context;
     const beganMs = clock.now();

@@ -8,8 +8,8 @@ export interface LeaveOptions {
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * After the update was sent, continue to answer probes for this time, ms. So members that get it late
-   * do not suspect us first. Default 0.
+   * After the update was sent, continue to answer probes for this time, ms. This keeps members that get the update late
+   * from suspecting us in the meantime. Default 0.
    */
   readonly lingerMs?: number | undefined;
   /**

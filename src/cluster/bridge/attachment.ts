@@ -21,9 +21,9 @@ export interface Attachment {
 }
 
 /**
- * Key of the function that makes a Cluster for an Attachment. A registered symbol, because hearsay and
+ * Property key of the function that makes a Cluster for an Attachment. It is a registered symbol, because hearsay and
  * hearsay/sim are separate bundles.
  */
 export const ATTACH: unique symbol = Symbol.for('hearsay.attach');
-/** Key of the method that tells such a Cluster that its process has ended. */
+/** Property key of the method that tells an attached Cluster that its process has ended. */
 export const CRASH: unique symbol = Symbol.for('hearsay.crash');

@@ -22,7 +22,7 @@ export interface RuntimeCommands {
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
   /**
-   * Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. A batch has
+   * Without `wantsReport` the broadcast is answered at once, and counts all other members as unconfirmed. A batch has
    * one result, or one for each message.
    */
   broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery | Delivery[] };
@@ -52,9 +52,9 @@ export interface RuntimeCommands {
   useKey: { args: [key: Uint8Array]; answer: undefined };
   removeKey: { args: [key: Uint8Array]; answer: undefined };
   keys: { args: []; answer: readonly Uint8Array[] };
-  /** Gives all members this key and removes their others. */
+  /** Installs this encryption key on all members, and removes their other keys. */
   rotateKeys: { args: [next: Uint8Array, isForced: boolean]; answer: KeyRotation };
-  /** Does one step at all members. `key` may be a fingerprint, except for `add`. */
+  /** Runs one step of a key rotation on all members. `key` may be a fingerprint, except for `add`. */
   changeKeys: {
     args: [step: 'add' | 'use' | 'remove', key: Uint8Array | string, isForced: boolean];
     answer: KeyRotation;
@@ -82,9 +82,14 @@ export interface RuntimeSink<Event = GossipEvent> {
    * the process.
    */
   log(level: LogLevel, fields: object, message: string, code?: WarningCode): void;
-  /** What has happened on the links to other members. Their windows limit how much can wait. */
+  /**
+   * Reports the events of the links to other members. The links' flow-control windows limit how many can be pending.
+   */
   peerLinks(events: readonly LinkEvent[]): void;
-  /** Takes a link of requests, with the descriptor of its socket. Without this, the engine runs all links. */
+  /**
+   * Takes over a link that carries requests, with its socket's file descriptor. Without this method, the engine runs
+   * all links.
+   */
   handOver?(link: Handover, fd: number): void;
   /** The node has ended because of an error. Running commands are rejected with the same error. */
   error(error: Error): void;
@@ -101,7 +106,7 @@ export interface Bridge {
   ): Promise<RuntimeCommands[K]['answer']>;
   /** Commands for the links to other members. They have no answer. */
   drivePeerLinks(commands: readonly LinkCommand[]): void;
-  /** Runs in the next pass of the event loop. Default: `soon` of the clock. */
+  /** Calls `run` in the next iteration of the event loop. Default: `soon` of the clock. */
   nextPass?(run: () => void): void;
   members(): readonly MemberInfo[];
   member(name: string): MemberInfo | undefined;
@@ -120,8 +125,8 @@ export interface WireError {
 }
 
 /**
- * From the Cluster to the worker: a command, the report that the events of one message were delivered, or an
- * answer after the application was reported as stalled.
+ * A message from the Cluster to the worker: a command, the receipt for a batch of events, or the application's reply to
+ * the stall watch after it was reported as stalled.
  */
 export type ToWorker =
   /** One write to a link (link-records.ts). */
@@ -134,9 +139,9 @@ export type ToWorker =
 
 /** From the worker to the Cluster. */
 export type FromWorker =
-  /** A batch of events that is one run of changes: its position in SharedRuns. */
+  /** A batch of events that consists of one run of changes. The number is the run's position in SharedRuns. */
   | number
-  /** One arrival on a link (link-records.ts). */
+  /** One chunk of data that has arrived on a link (link-records.ts). */
   | Uint8Array
   | { readonly kind: 'ready'; readonly hello: RuntimeHello; readonly arenas: SharedArenas }
   /** The start failed, or the node has ended because of an error. */
@@ -145,7 +150,7 @@ export type FromWorker =
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
   /** Asks for the addresses behind a source of seeds. The answer is 'found'. */
   | { readonly kind: 'lookUp'; readonly id: number; readonly source: string }
-  /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
+  /** Asks whether the application's event loop is running. The answer goes into shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
   | { readonly kind: 'events'; readonly events: readonly RuntimeEvent[] }
   | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
@@ -159,7 +164,7 @@ export type FromWorker =
     }
   | { readonly kind: 'arenas'; readonly arenas: SharedArenas };
 
-/** The layers behind a bridge's call(). */
+/** Returns a LayerCaller that reaches the layers through a bridge's call(). */
 export function layerCallerOf(call: Bridge['call']): LayerCaller {
   return { callLayer: (layer, command, args) => call('layer', layer, command, args) };
 }

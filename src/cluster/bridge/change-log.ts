@@ -10,7 +10,10 @@ export const RUN_CHANGES = 1024;
 /** Buffer size that is kept, in words: enough for a run of typical members. Any excess is freed after use. */
 const WORDS_KEPT = 64 * RUN_CHANGES;
 
-/** A run of events about members, as copies of rows. In this form they cross to the program's thread. */
+/**
+ * A run: consecutive events about members, stored as copies of their rows. In this form they cross to the program's
+ * thread.
+ */
 export interface Changes {
   readonly type: 'changes';
   readonly count: number;
@@ -19,7 +22,7 @@ export interface Changes {
 
 export type RuntimeEvent = GossipEvent | Changes;
 
-/** The members that somebody on the engine's thread needs as objects. 'remote': those not on loopback. */
+/** Says which members are needed as objects on the engine's thread. 'remote' means those that are not on loopback. */
 export type Wanted = 'none' | 'remote' | 'all';
 
 /** Records the engine's events about members as bytes, so that the engine's thread allocates no objects for them. */
@@ -27,7 +30,7 @@ export class ChangeLog implements MemberLog {
   #table!: MemberTable;
   #words = new Int32Array(WORDS_KEPT);
   #end = 0;
-  /** Slots of events of one type, which one call of the kernel will copy. */
+  /** The member slots of pending events, all of one type. A single kernel call will copy their rows. */
   readonly #noted = new Int32Array(256);
   #notedCount = 0;
   #notedType: RowEventName = 'join';
@@ -120,7 +123,7 @@ export class ChangeLog implements MemberLog {
 /** True when the member of a record has an IPv4 address of the loopback network. */
 function isLoopback(words: Int32Array, at: number): boolean {
   const profile = at + ROW_COPY.words + (((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2);
-  // The length of the IP and its first byte, little-endian.
+  // These 16 bits hold the length of the IP and its first byte, little-endian.
   return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
 }
 

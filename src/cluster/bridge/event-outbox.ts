@@ -17,7 +17,7 @@ export interface EventLimits {
   readonly messages: number;
   /** Bytes of the payloads of messages. */
   readonly messageBytes: number;
-  /** Number of events about members, per member, before they are merged. */
+  /** Number of waiting events about members above which the events of each member are merged. */
   readonly memberEvents: number;
 }
 
@@ -62,11 +62,13 @@ export class EventOutbox implements ProgramQueue {
   readonly #send: (events: readonly RuntimeEvent[], taken: () => void) => void;
   readonly #limits: EventLimits;
   readonly #waiting: RuntimeEvent[] = [];
-  /** Events that came later, when too many events about members were waiting. */
+  /** Holds the events that arrived while too many events about members were already waiting. */
   readonly #merged = new MergedEvents();
   /** Waiting events that count against `messages`, and those that the program has not taken yet. */
   #droppable = 0;
-  /** Payloads of events that are counted already, and still to come in this turn. */
+  /**
+   * The payloads of events that have already been counted against the limits, and will be pushed later in this turn.
+   */
   readonly #reserved = new Set<Uint8Array>();
   #memberEvents = 0;
   #untaken = 0;

@@ -10,8 +10,8 @@ const FAILED = 'has failed, and would come back with the old key';
 /** Options of a change of the keys on all members. */
 export interface KeyChangeOptions {
   /**
-   * Go on without members that have failed or do not answer. They are cut off until they start with the new
-   * key. Default false.
+   * Continue without members that have failed or do not answer. Those members are cut off until they restart with the
+   * new key. Default false.
    */
   readonly force?: boolean | undefined;
 }
@@ -35,7 +35,7 @@ export interface KeySurvey {
     readonly fingerprint: string;
     /** How many members have it. */
     readonly members: number;
-    /** How many of them encrypt with it. */
+    /** How many members use it as their primary key, with which they encrypt. */
     readonly primaryOf: number;
   }[];
   /** Members that have not answered, or cannot. */
@@ -80,7 +80,7 @@ export async function stepOnAll(
   return change.result;
 }
 
-/** Removes a key from all members, or from none. While one member encrypts with it, the others need it. */
+/** Removes a key from all members, or from none. No member may remove it while any member still encrypts with it. */
 export async function removeFromAll(fingerprint: string, port: KeyPort, isForced: boolean): Promise<KeyRotation> {
   const change = new Change(port, isForced);
   for (const [name, [primary]] of await change.list())

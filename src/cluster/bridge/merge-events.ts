@@ -17,15 +17,16 @@ interface Timeline {
 }
 
 /**
- * Waiting events for a program that has not taken events for a long time. At most four per member remain, at
- * the place of its last event: its end (if it was there before), 'join' or 'update' with the present data,
- * 'suspect' or 'alive', and 'stall' or 'resume'. A member that came and went in the meantime is left out. So
- * the number of events is limited by the number of members then and now. Other events stay.
+ * Holds the events for a program that has not taken any for a long time, and merges those about the same member. At
+ * most four per member remain, queued at the position of its last event: 'dead' or 'leave' (if it was a member before),
+ * 'join' or 'update' with the present data, 'suspect' or 'alive', and 'stall' or 'resume'. A member that came and went
+ * in the meantime is left out. So the number of events is bounded by the number of members before and after the
+ * backlog. Events that are not about members are kept unchanged.
  *
- * Each event is merged when it is added. To merge a hundred thousand at once would stop the thread.
+ * Each event is merged when it is added. Merging a hundred thousand at once would block the thread.
  */
 export class MergedEvents {
-  /** Timelines by member name, other events by number, in delivery order. */
+  /** The entries in delivery order. A member's timeline is keyed by its name, and any other event by a number. */
   readonly #entries = new Map<string | number, Timeline | Exclude<GossipEvent, MemberEvent>>();
   /** The iterator is kept between calls, because a new one would have to skip all deleted entries again. */
   #order: MapIterator<[string | number, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;

@@ -9,15 +9,18 @@ import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello } from './bridge.ts';
 import type { BroadcastMode } from './delivery.ts';
 
-/** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */
+/**
+ * Maximum number of calls that are passed to the engine before its timers and sockets get to run. This is a few ms of
+ * work.
+ */
 const CALLS_PER_TURN = 32;
 /** This many messages of a batch cost the engine about as much as one call. */
 const MESSAGES_PER_CALL = 64;
-/** Open streams of send() to one member: half of what it accepts from one host. */
+/** Maximum number of open send() streams to one member. This is half of what a member accepts from one machine. */
 const STREAMS_PER_MEMBER = 16;
-/** A member that has accepted no stream for this long when one fails is unreachable, ms. */
+/** When a stream fails and its member has accepted no stream for this long, the member counts as unreachable, ms. */
 const UNREACHABLE_MS = 1000;
-/** Memory of all unsettled calls of send() and broadcast(), and what a call needs beside its data, bytes. */
+/** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per call, bytes. */
 export const SEND_QUEUE_BYTES = 1024 * 1024 * 1024;
 export const CALL_BYTES = 2048;
 
@@ -31,7 +34,10 @@ interface Call {
   readonly reject: (error: unknown) => void;
 }
 
-/** Calls that stay in order: the broadcasts, the datagrams, or the streams to one member. */
+/**
+ * A queue of calls that stay in order. There is one lane for broadcasts, one for datagrams, and one for the streams to
+ * each member.
+ */
 interface Lane {
   readonly key: string;
   readonly waiting: Fifo<Call>;
@@ -52,7 +58,7 @@ export class PacedBridge implements Bridge {
   readonly #bytesMax: number;
   readonly #onClose: (() => void) | undefined;
   readonly #lanes = new Map<string, Lane>();
-  /** Lanes with a call that may start. They take turns. */
+  /** The lanes that have a call ready to start. They are served round-robin. */
   readonly #ready = new Set<Lane>();
   #callsLeft = CALLS_PER_TURN;
   #bytes = 0;
@@ -135,7 +141,7 @@ export class PacedBridge implements Bridge {
     }
   }
 
-  /** Starts the calls that may start. `changed` has a new call, or one of its calls has ended. */
+  /** Starts the calls that may start. `changed` is a lane that has got a new call, or in which a call has ended. */
   #proceed(changed?: Lane): void {
     if (changed?.waiting.size) this.#ready.add(changed);
     else if (changed?.open === 0) this.#lanes.delete(changed.key);
@@ -187,7 +193,7 @@ export class PacedBridge implements Bridge {
     return true;
   }
 
-  /** Gives queued messages the first half of the timeout. 0 is no timeout. */
+  /** Waits up to half of the timeout for queued messages to be sent, and then leaves. A timeout of 0 means none. */
   async #leave(timeoutMs: number): Promise<boolean> {
     const beganMs = this.#clock.now();
     let cancel: (() => void) | undefined;

@@ -6,7 +6,10 @@ const TAKEN = 0;
 const AWAITED = 1;
 /** Bytes of this memory. */
 export const RECEIPTS_BYTES = 8;
-/** A larger payload counts noticeably against the outbox's limit, so its receipt must not be late. */
+/**
+ * Payloads of at least this many bytes get their receipt at once, because they count noticeably against the outbox's
+ * limit.
+ */
 const PROMPT_FROM_BYTES = 16_384;
 
 /**

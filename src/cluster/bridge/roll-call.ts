@@ -4,7 +4,7 @@ import type { Clock } from '../../util/clock.ts';
 /** Members queried per step. With the pause between steps this gives 2,000 per second, as for other requests. */
 const MEMBERS_PER_STEP = 20;
 const STEP_MS = 10;
-/** A packet may be lost. */
+/** Number of pings per member. There are several, because a packet may be lost. */
 const TRIES = 5;
 
 /**

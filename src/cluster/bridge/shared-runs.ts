@@ -1,6 +1,6 @@
 /** Bytes of shared memory: enough for the two runs of typical members that can be in flight. */
 export const SHARED_RUNS_BYTES = 256 * 1024;
-/** Word 0 counts the unread runs. Each run follows its length. */
+/** Word 0 counts the unread runs. The runs follow, each preceded by its length. */
 const UNREAD = 0;
 const FIRST = 1;
 

@@ -39,7 +39,7 @@ export class StallWatch {
     this.#cancel();
   }
 
-  /** The application has answered after it was reported as stalled. */
+  /** Called when the application answers after it was reported as stalled. */
   recovered(): void {
     if (!this.#isStalled) return;
     this.#isStalled = false;

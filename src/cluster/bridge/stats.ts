@@ -43,11 +43,14 @@ export interface ClusterStats {
    * be accepted.
    */
   readonly transport: TransportStats & { readonly faults: number };
-  /** Events on their way to the program, and those that were dropped because it was too slow. */
+  /**
+   * Counters for the events on their way to the program, and for those that were dropped because the program was too
+   * slow.
+   */
   readonly events: EventStats;
   /** The links to other members. Absent until the first one. */
   readonly links?: LinkStats;
-  /** One entry for each name of shards() and singleton(). Absent without any. */
+  /** One entry for each name opened with shards() or singleton(). Absent if there is none. */
   readonly shards?: readonly ShardStats[];
   /** One entry for each open map, also for those of the registry and of shards. Absent without any. */
   readonly maps?: readonly MapUsage[];
@@ -70,7 +73,7 @@ export function statsOfEngine(
   };
 }
 
-/** Adds the counters of the application's thread. Those that it does not have stay absent. */
+/** Adds the counters that are kept on the application's thread. A counter that does not exist there stays absent. */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
   own: { readonly [Key in 'links' | 'shards' | 'maps' | 'fetchLatency']: ClusterStats[Key] },

@@ -13,7 +13,7 @@ export interface SuspicionReport
   })[];
 }
 
-/** `epochMs`: the time of the wall clock when the engine's clock was 0. */
+/** Converts the engine's records to reports. `epochMs` is the wall-clock time at which the engine's clock was 0. */
 export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: number): SuspicionReport[] {
   return records.map(({ startMs, steps, ...record }) => ({
     ...record,
@@ -22,7 +22,9 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
   }));
 }
 
-/** Smaller differences between the two clocks are jitter, ms. */
+/**
+ * The epoch counts as unchanged if it has moved by less than this, because that is jitter between the two clocks, ms.
+ */
 const EPOCH_JITTER_MS = 1000;
 
 /**

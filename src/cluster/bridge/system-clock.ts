@@ -15,7 +15,7 @@ export function outsideRequests<T>(step: () => T): T {
 
 /**
  * The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive.
- * A thread that runs no program has no requests, and saves the change of context.
+ * Pass `hasRequests: false` on a thread that runs no application code, to save the switch of async context.
  */
 export function systemClock(unref: boolean, hasRequests = true): Clock {
   const outside = hasRequests ? outsideRequests : <T>(step: () => T): T => step();

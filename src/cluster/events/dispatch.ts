@@ -13,7 +13,10 @@ import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 import { memberAt } from './member-at-event.ts';
 
-/** Notices that this node was declared dead count as one absence when they come within this time of the first, ms. */
+/**
+ * If this node is notified several times that it was declared dead, the notices within this time of the first count as
+ * one absence, ms.
+ */
 const SAME_ABSENCE_MS = 2000;
 
 /** The parts of a Cluster that get events before its program does. */
@@ -84,7 +87,8 @@ export class Dispatch {
       }
       default: {
         this.#receivers.member(event.member);
-        // A process with many nodes sees each join once per node, so no object is made when nobody listens.
+        // Create no event object when nobody listens. This matters in a process with many nodes, which sees each join
+        // once per node.
         const isRecorded = this.#logger !== silentLogger || this.streams.areRead;
         if (!isRecorded && cluster.listenerCount(event.type) === 0) return;
         const member = toMember(memberAt(event.type, event.member), name);

@@ -65,7 +65,10 @@ export class EventBatcher<T> {
     }
   }
 
-  /** Called from a built-in loop over the events, so that a join does not pay for V8 optimising all of #turn(). */
+  /**
+   * Delivers one event. It is a separate callback for a built-in array loop, so that during a join V8 has to optimise
+   * only this function and not all of #turn().
+   */
   readonly #deliverInTime = (event: T): boolean => {
     this.#at++;
     this.#deliver(event);

@@ -46,7 +46,7 @@ export class EventStreams {
   }
 }
 
-/** The loop that reads an iterator of a cluster. `source` names the call that has returned it. */
+/** Describes the loop that reads one of a cluster's iterators. `source` names the call that returned the iterator. */
 export function consumerOf(source: string, clock: Clock, warn: Warn): Consumer {
   return {
     soon: (run) => clock.soon(run),

@@ -70,8 +70,8 @@ export interface ClusterEventMap {
   /** A member left on purpose. Also this node itself (`isSelf`), when leave() is called. */
   leave: [member: Member];
   /**
-   * This node was declared dead, after a pause or a partition, and is a member again. It has missed the
-   * broadcasts of that time and others may have taken its roles: flush caches here.
+   * This node was declared dead, after a pause or a partition, and is a member again. It has missed the broadcasts of
+   * that time, and others may have taken over its roles, so flush caches on this event.
    */
   rejoined: [];
   /** A message from send() or broadcast() without a topic. */

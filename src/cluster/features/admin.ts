@@ -39,7 +39,10 @@ const TIMEOUT_MS = 2000;
 /** Number of members that are pruned in one step. The next step follows after that update has been sent. */
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
-/** Maximum number of pauses per step, because other updates may keep the queue full. */
+/**
+ * Maximum number of times that a step pauses for the gossip queue to empty. Other updates may keep the queue full
+ * forever.
+ */
 const PRUNE_PAUSES_MAX = 50;
 
 /** An update that this node has received. */
@@ -48,7 +51,7 @@ export interface News {
   readonly kind: 'joined' | 'updated' | 'failed' | 'left' | 'broadcast' | 'rumor';
   /** The member that the update is about, or the member that sent it. */
   readonly about: string;
-  /** For a broadcast or a rumor: the same at all members. For all other updates: ''. */
+  /** The id of a broadcast or a rumor, which is the same at all members. It is '' for all other updates. */
   readonly id: string;
   /** When this node received it, ms since 1970. */
   readonly heardAt: number;
@@ -134,8 +137,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Do all members see the same members? Asks random members that run hearsay (64, unless `ask` is given),
-   * and compares. With `ask: 'all'` all members answer at once, over the tree that carries broadcasts.
+   * Checks whether all members have the same member list. Asks random members that run hearsay (64, unless `ask` is
+   * given), and compares their lists. With `ask: 'all'` all members answer at once, over the tree that carries
+   * broadcasts.
    */
   async agreement(
     options: Omit<AskOptions, 'ask'> & { readonly ask?: number | 'all' | undefined } = {},
@@ -181,8 +185,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * The latest suspicion of `suspect` as `member` saw it. If its only step is `failed`, ask that step's `by` next.
-   * Resolves with undefined when the member remembers none or does not answer.
+   * Returns the latest suspicion of `suspect` as `member` saw it. If the report's only step is `failed`, `member` only
+   * heard of the failure, so ask the member in that step's `by` next. Resolves with undefined when the member remembers
+   * none or does not answer.
    */
   async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
     const name = targetArgument('suspect', suspect);
@@ -215,8 +220,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Makes a member hand its shards and singletons over, and take none until it restarts. Resolves at once,
-   * with their number. Rejects as drain() does, and with ERR_ARGUMENT_INVALID for the last host of a name.
+   * Makes a member hand its shards and singletons over, and take none until it restarts. Resolves at once, with their
+   * number. Rejects as drain() does, and with ERR_ARGUMENT_INVALID if the member is the last host of a set of shards or
+   * of a singleton.
    */
   async drainShards(member: Member | string): Promise<number> {
     return this.#drain(targetArgument('member', member), { what: 'drainShards' });

@@ -40,7 +40,9 @@ export class AskRouter {
     return this.#queue({ to, requestKind, data }, leftMs(), () => Math.max(1, leftMs()));
   }
 
-  /** Waits up to `waitMs` for a place in the layer, and then up to `timeoutMs()` for the replies. */
+  /**
+   * Waits up to `waitMs` until the layer has room for another request, and then up to `timeoutMs()` for the replies.
+   */
   async #queue(request: Omit<AskRequest, 'timeoutMs'>, waitMs: number, timeoutMs: () => number): Promise<AskResult> {
     if (this.#open < ASKS_MAX) this.#open++;
     else if (!(await this.#enter(waitMs))) return { answers: [], silent: [...new Set(request.to)] };
@@ -53,7 +55,7 @@ export class AskRouter {
     }
   }
 
-  /** Resolves with true when a finished call passes its slot on to this one. */
+  /** Waits for a free place in the layer. Resolves with true when a finished call passes its place on to this call. */
   #enter(waitMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (hasPlace: boolean): void => {

@@ -29,7 +29,8 @@ interface Batch {
 /**
  * The broadcasts of a program, on its thread. They are collected, and go to the engine as batches: when one is full,
  * when the options change, and when the turn of the event loop ends. The first broadcast of a turn is sent at once,
- * because the program may block next. It is batched instead if the last turn with broadcasts had a burst.
+ * because the program may block next. The exception is when the previous turn with broadcasts had a burst of them: then
+ * the first one is batched too.
  */
 export class Broadcasts {
   readonly #clock: Clock;
@@ -40,7 +41,7 @@ export class Broadcasts {
   #batch: Batch | undefined;
   #sentInTurn = 0;
   #wasBurst = false;
-  /** The last topic, and the bytes in front of its messages. */
+  /** The most recently used topic, and the encoded prefix of its messages. */
   #topic: unknown;
   #head: Uint8Array = NO_BYTES;
 

@@ -27,7 +27,10 @@ import { zoneNameOf } from './zone-name.ts';
 
 /** Name of the map in which hosts announce themselves. */
 const HOSTS_MAP = 'hearsay.shards';
-/** Records are small, and a member that has missed one sends calls on a detour until the next comparison. */
+/**
+ * The options of the hosts' map. Its records are small. A member that has missed a record sends calls to the wrong host
+ * first, until the next anti-entropy exchange.
+ */
 const MAP_OPTIONS: MapOptions = {
   gossipIntervalMs: 100,
   antiEntropyIntervalMs: 5000,
@@ -76,7 +79,7 @@ export class ClusterShards {
     this.#warn = warn;
   }
 
-  /** undefined until a name is opened. */
+  /** The statistics of each name; undefined until a name is opened. */
   get stats(): ShardStats[] | undefined {
     return this.#groups?.all.size ? [...this.#groups.all.values()].map(({ stats }) => stats) : undefined;
   }
@@ -116,7 +119,7 @@ export class ClusterShards {
     this.#groups?.onZoneChange();
   }
 
-  /** Drains everything that this member hosts. undefined when that is nothing. */
+  /** Drains everything that this member hosts. Returns undefined when it hosts nothing. */
   drain(): Promise<Drained[]> | undefined {
     if (this.#cluster.isStopped) return undefined;
     this.#lostBeforeDrain ??= this.#statesLost;

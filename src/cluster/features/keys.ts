@@ -19,7 +19,7 @@ export class ClusterKeys {
     this.#call = call;
     this.#layers = layerCallerOf(call);
     this.#requests = requests;
-    // Bound, because programs may destructure these methods.
+    // Bind these methods, because programs may destructure them.
     for (const name of ['rotate', 'change', 'survey', 'add', 'use', 'remove', 'list', 'onChange'] as const)
       Object.defineProperty(this, name, { value: this[name].bind(this), writable: true, configurable: true });
   }
@@ -49,7 +49,7 @@ export class ClusterKeys {
     return this.#call('changeKeys', step, isFingerprint ? key : keyArgument(key), isForced(options));
   }
 
-  /** Which keys do the members have? Returns fingerprints, never keys. */
+  /** Asks the members which keys they have. Returns fingerprints, never keys. */
   survey(): Promise<KeySurvey> {
     return this.#call('surveyKeys');
   }

@@ -20,7 +20,7 @@ interface RequestTarget extends ClusterNode {
   ask(members: readonly string[], data: Uint8Array, options: { readonly timeoutMs: number }): Promise<Answers>;
 }
 
-/** A map that leaves may use. */
+/** Returns the named map if leaves may use it. */
 type Lend = (name: string) => Promise<ClusterMap | undefined>;
 
 /** Handles requests from the leaves attached to this member: for maps, for services, or to other members. */

@@ -8,9 +8,12 @@ import type { LeafRequest, LeafService } from '../leaf/request.ts';
 
 /** Maximum number of services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
-/** All leaves together must leave space for the services of this member's own program. */
+/** Maximum number of services of all leaves together. It leaves room for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
-/** Only the agent announces other names, for programs that were written for Consul. */
+/**
+ * The service names that a leaf may use. Only the agent may announce other names, for programs that were written for
+ * Consul.
+ */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 
 /**
@@ -18,7 +21,7 @@ const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
  * leaf has gone.
  */
 export class LeafServices {
-  /** By the session of the leaf, then by the service's key. */
+  /** The registrations, keyed by the leaf's session and then by the service's key. */
   readonly #offers = new Map<number, Map<string, Promise<Registration>>>();
   readonly #whenGone: (session: number) => Promise<unknown>;
 

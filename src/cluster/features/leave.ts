@@ -6,7 +6,7 @@ import type { MemberCalls } from './member-calls.ts';
 interface LeavingParts {
   readonly shards: ClusterShards;
   readonly calls: MemberCalls;
-  /** A map may be opened during the drain. */
+  /** Returns the node's maps. It is a function, because the first map may be opened during the drain. */
   readonly maps: () => ClusterMaps | undefined;
   readonly clock: Clock;
 }

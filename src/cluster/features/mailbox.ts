@@ -15,7 +15,9 @@ interface WaitingMessage {
   readonly taken: () => void;
 }
 
-/** Turns the messages that arrive on links into events. The windows of the links bound what waits here. */
+/**
+ * Turns the messages that arrive on links into events. The links' flow-control windows limit how much can wait here.
+ */
 export class Mailbox {
   readonly #clock: Clock;
   readonly #push: (events: readonly GossipEvent[], taken: () => void) => void;

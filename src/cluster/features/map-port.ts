@@ -11,7 +11,8 @@ export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn
   return new MapDriver({
     node,
     seed: Math.floor(Math.random() * 2 ** 32),
-    // A bundle may have the addon only beside the worker file.
+    // Use the engine's backend as a hint: a bundle may have the addon only beside the worker file, where this thread
+    // cannot load it.
     kernel: chooseBackend(bridge().hello.backend.name === 'js' ? 'js' : 'auto').mapRecords,
     clock,
     members: () => bridge().members(),
@@ -27,5 +28,5 @@ export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn
   });
 }
 
-/** Ignores an error, because the next exchange finds what was lost. */
+/** Ignores an error, because the next anti-entropy exchange repairs what was lost. */
 function ignore(): void {}

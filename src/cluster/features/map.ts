@@ -63,8 +63,7 @@ export interface ClusterMapEvents {
 }
 
 /**
- * A map that every node of a cluster reads and writes locally, and that becomes the same everywhere
- * (docs/maps.md).
+ * A map that every node of a cluster reads and writes locally, and whose replicas converge (docs/maps.md).
  *
  * ```js
  * const services = cluster.map('services');
@@ -85,9 +84,9 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #warn: MapWarning;
   readonly #forget: () => void;
   #handler: ConflictHandler | undefined;
-  /** Ends the waiting calls of synced(). */
+  /** Callbacks that end the pending calls of synced(). */
   readonly #waiting = new Set<() => void>();
-  /** Snapshots and restores run one after the other. */
+  /** The tail of a promise chain that makes snapshots and restores run one after the other. */
   #disk: Promise<unknown> = Promise.resolve();
 
   /** @internal Created by Cluster.map(). */
@@ -256,7 +255,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
         'ERR_MEMBER_UNKNOWN',
         `member: expected one that shares map ${JSON.stringify(this.name)} (${this.#map.peers.join(', ') || 'none yet'}), got ${JSON.stringify(member)}`,
       );
-    // A member that has just opened the map answers before its announcement arrives.
+    // The member may be missing from `peers` although it shares the map: if it has just opened the map, it answers
+    // before its announcement arrives.
     const isPeer = this.#map.peers.includes(member);
     if (!isPeer && !this.#map.mayShare(member)) throw unknown();
     const report = new Promise<ExchangeReport>((resolve, reject) => {
@@ -314,7 +314,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.peers;
   }
 
-  /** Equal on two nodes with the same records. Deleted records that are still remembered count too. */
+  /** A checksum of the replica, which is equal on two nodes with the same records. It includes tombstones. */
   get digest(): string {
     return this.#map.digest;
   }

@@ -8,7 +8,7 @@ import type { ClusterSettings } from '../bridge/attachment.ts';
 import { ClusterMap } from './map.ts';
 import type { MapWarning } from './map-warnings.ts';
 
-/** Maps that one member opens for leaves. */
+/** Maximum number of maps that one member opens on behalf of leaves. */
 export const LENT_MAX = 16;
 /** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;
@@ -51,8 +51,8 @@ export class ClusterMaps {
   }
 
   /**
-   * The map for a leaf, with what other members have. undefined when neither our program nor another member
-   * has opened it: a leaf must not fill our memory with maps.
+   * Returns the map that a leaf asks for, once it is synchronized with other members. Returns undefined when neither
+   * our program nor another member has opened it: a leaf must not fill our memory with maps.
    */
   async lend(name: string): Promise<ClusterMap | undefined> {
     if (!this.#maps.has(name)) {
@@ -83,7 +83,10 @@ export class ClusterMaps {
     this.#driver.receive(from, bytes);
   }
 
-  /** A join has ended. Its events may still be on their way, and synced() must not find this node alone. */
+  /**
+   * Called when a join has ended. The join's events may still be on their way, and synced() must not conclude meanwhile
+   * that this node is alone.
+   */
   onJoined(): void {
     this.#driver.readMembers();
   }

@@ -42,7 +42,7 @@ export class MemberCalls {
     return this.#calls;
   }
 
-  /** undefined until the first link. */
+  /** The statistics of the links; undefined until the first link exists. */
   get stats(): LinkStats | undefined {
     return this.#calls?.stats;
   }
@@ -63,7 +63,7 @@ export class MemberCalls {
   }
 
   renewLeases(request: LeaseRequest): void {
-    // It fails only when the node has stopped.
+    // The call fails only when the node has stopped.
     if (!this.#isStopped)
       this.#port
         .bridge()
@@ -78,8 +78,8 @@ export class MemberCalls {
   }
 
   /**
-   * Sends a reliable message over the link. `otherwise` sends it on a stream of its own: when it is long, or
-   * when the link has not taken it.
+   * Sends a reliable message over the link. If the message is too long or the link does not accept it, `otherwise` is
+   * called to send it on a stream of its own.
    */
   async send(
     to: string,
@@ -109,7 +109,8 @@ export class MemberCalls {
   }
 
   /**
-   * Calls `leave` when the queued messages are written, which gets half of the timeout. 0 is no timeout.
+   * Waits up to half of the timeout for the queued messages to be written, and then calls `leave`. A timeout of 0 means
+   * none.
    */
   async beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     if (!this.#calls) return leave(timeoutMs);
@@ -118,7 +119,7 @@ export class MemberCalls {
     return leave(timeoutMs && Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#port.clock.now() - beganMs))));
   }
 
-  /** Ends the links in order, so that callers know which of their requests ran. */
+  /** Closes the links gracefully, so that callers know which of their requests ran. */
   goodbye(timeoutMs: number): Promise<void> | undefined {
     return this.#calls?.goodbye(Math.min(GOODBYE_MS, timeoutMs || GOODBYE_MS));
   }

@@ -54,8 +54,8 @@ async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> 
 }
 
 /**
- * Distances from this node to all members. Nobody probes members of other zones, so they are as far as their
- * zone.
+ * Distances from this node to all members. Nobody probes members of other zones, so those members get the distance of
+ * their zone.
  */
 export async function distancesTo(
   members: readonly Pick<MemberInfo, 'name' | 'meta'>[],
@@ -76,8 +76,8 @@ export async function distancesTo(
 }
 
 /**
- * Estimated round trip between two members, ms. A member of our zone counts as being as far from another zone as we
- * are.
+ * Estimated round trip between two members, ms. For the distance from a member of our zone to another zone, it uses our
+ * own distance to that zone.
  */
 export async function roundTripOf(cluster: ClusterNode, a: string, b: string): Promise<number | undefined> {
   const near = await callLayer(cluster, 'coordinates', 'rtt', { a, b });

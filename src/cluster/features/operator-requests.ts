@@ -8,7 +8,7 @@ export type OperatorRequest =
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
-/** The parts of a node that answer. */
+/** The parts of a node that are needed to answer an operator's request. */
 export interface OperatorPort {
   mapNames(): readonly string[];
   /** The instances that this node has registered. */
@@ -16,11 +16,14 @@ export interface OperatorPort {
 }
 
 export interface OperatorShards {
-  /** Returns the number of shards that will move. To refuse, it returns the name of shards that have no other host. */
+  /**
+   * Returns the number of shards that will move. If a set of shards has no other host, it refuses the drain and returns
+   * the name of that set.
+   */
   startDrain(): number | string;
 }
 
-/** Names of maps in one answer, so that it stays within the size of an answer. */
+/** Maximum number of map names in one answer, so that the answer stays within its size limit. */
 const NAMES_MAX = 200;
 
 /** The request is untrusted network input. Returns undefined when this version does not know it. */

@@ -16,13 +16,13 @@ import type { Requests } from './requests.ts';
 /** Name of the map that contains the registry's data. */
 export const SERVICES_MAP = 'hearsay.services';
 /**
- * Records are small, and changes must reach everybody within a second. Records are kept longer than the
- * registry may offer them after a mass loss.
+ * The options of the registry's map. Its records are small, and changes must reach everybody within a second. The map
+ * keeps a lost member's records for longer than the registry may still use them after a mass loss.
  */
 const OPTIONS: MapOptions = {
   gossipIntervalMs: 100,
-  // A member that misses the update that an instance is draining continues to call it until the next
-  // comparison.
+  // A member that misses the update that an instance is draining continues to call that instance until the next
+  // anti-entropy exchange.
   antiEntropyIntervalMs: 5000,
   ownerTtlMs: 120_000,
   // The limits keep a member that lists millions of services from filling the memory of others. Closed instances still
@@ -46,7 +46,7 @@ export function openRegistry(
   options: RegistryOptions | undefined,
 ): Registry {
   const warnOnce: RegistryPort['warn'] = (code, fields, message) => {
-    // A simulation has no operator.
+    // Without a profile this is a simulation, which has no operator to warn.
     if (profile !== undefined) warn(logger, code, { cluster: cluster.name, ...fields }, message);
   };
   const port: RegistryPort = {

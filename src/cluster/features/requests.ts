@@ -47,7 +47,7 @@ export type Answer = Uint8Array | string | number;
 
 /** An answer as the layers take it. */
 interface Reply {
-  /** Of OUTCOME. */
+  /** A value of OUTCOME. */
   readonly outcome: number;
   readonly data: Uint8Array;
 }
@@ -64,14 +64,14 @@ export interface Answers {
   readonly unable: readonly string[];
 }
 
-/** The layers that carry requests. `topics` carries those to all members that have a topic. */
+/** The layers that carry requests. `topics` carries the requests that go to all members and have a topic. */
 export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 
 /** Requests and answers between programs, on the application's thread. */
 export class Requests {
   readonly #layers: LayerCaller;
   readonly #router: AskRouter;
-  /** By topic. Requests without a topic go to the handler of ''. */
+  /** The handlers, by topic. Requests without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
   /** Describes the problem of an instance that runs on this node. */
   explainer: ((instance: string) => string) | undefined;
@@ -210,14 +210,15 @@ export class Requests {
     const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
     const handler = frame && this.#handlers.get(frame.topic);
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
-    // The engine forgets requests that nobody waits for any more. Without this limit, a handler that never answers
-    // would make this object keep them all.
+    // Limit the open requests here too. The engine's own limit does not suffice, because it forgets requests that
+    // nobody waits for any more, while this object would keep them all if the handler never answers.
     if (this.#open >= REQUESTS_UNANSWERED_MAX)
       return failed(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
     this.#open++;
     try {
       const result = handler({ from, data: frame.data });
-      // Bytes are copied before the next request can reuse the handler's buffer.
+      // Do not await a result that is already bytes, so that it is copied before the next request can reuse the
+      // handler's buffer.
       const given = isUint8Array(result) ? result : await result;
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);

@@ -3,7 +3,10 @@ import type { RuntimeCommands } from '../bridge/bridge.ts';
 import { booleanArgument, framedArgument, optionsArgument, targetArgument } from '../input/arguments.ts';
 import type { MemberCalls } from './member-calls.ts';
 
-/** `cluster.send()`. A reliable message takes the link if it can, and any other is given to the engine. */
+/**
+ * Implements `cluster.send()`. A reliable message goes over the link if possible, and all other messages go to the
+ * engine.
+ */
 export function sendMessage(
   calls: MemberCalls,
   toEngine: (...args: RuntimeCommands['send']['args']) => Promise<unknown>,

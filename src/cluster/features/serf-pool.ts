@@ -5,8 +5,8 @@ import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
 /**
- * Number of agents that get an intent of ours in one round, and that get an intent which we relay. They gossip it
- * further.
+ * The number of agents to which we send one of our own intents in a round, and the number to which we relay another
+ * member's intent. They gossip it further.
  */
 const NOTIFIED_MAX = 32;
 const RELAYED = 3;
@@ -45,7 +45,7 @@ export class SerfPool {
   #asking: Promise<boolean> | undefined;
   #reactions = 0;
   #secondMs = 0;
-  /** Ends each running pause. */
+  /** One callback per running pause, which ends that pause. */
   readonly #pauses = new Set<() => void>();
 
   constructor(port: Omit<RejoinPort, 'intervalMs'>, onRefused: () => void) {
@@ -99,8 +99,9 @@ export class SerfPool {
   }
 
   /**
-   * An agent answers a join before it decides on it, so a refusal shows only in its later states. Resolves
-   * with false when one lists this node, and when no agent answers.
+   * Finds out whether the pool has refused this node. An agent answers a join before it decides on it, so a refusal
+   * shows only in its later push/pull states. Resolves with false when such a state lists this node, or when no agent
+   * answers.
    */
   isRefused(): Promise<boolean> {
     this.#asking ??= this.#ask().finally(() => {
@@ -171,7 +172,7 @@ export class SerfPool {
     this.#send(encodeIntent({ name: this.#name, time: this.#joinTime, isLeave: false }), NOTIFIED_MAX);
   }
 
-  /** Does nothing unless the member has failed. */
+  /** Marks a failed member as having left. Does nothing unless the member has failed. */
   #giveUp(name: string): void {
     this.#port.turn((nowMs) => this.#port.engine.giveUp(nowMs, name));
   }
@@ -182,7 +183,7 @@ export class SerfPool {
     return this.#reactions++ < REACTIONS_MAX;
   }
 
-  /** Gossip would mostly reach members that run hearsay, so intents go to agents directly. */
+  /** Sends an intent directly to agents, because gossip would mostly reach members that run hearsay. */
   #send(message: Uint8Array, count: number): void {
     const { engine, turn } = this.#port;
     turn((nowMs) => {
@@ -201,7 +202,7 @@ export class SerfPool {
     return chosen;
   }
 
-  /** The engine cannot be called while it merges a state or reports events. */
+  /** Defers a step, because the engine cannot be called while it merges a state or reports events. */
   #later(step: () => unknown): void {
     this.#port.clock.soon(() => void (this.#isStopped || step()));
   }

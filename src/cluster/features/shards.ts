@@ -167,7 +167,7 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
     if (port.interceptors.isEmpty) return clock.during(caller.ask(keyArgument(key), bytes, settings));
     const own = { ...(options as ShardCallOptions | undefined)?.headers };
     const call = { side: 'caller', name, key: keyArgument(key), from: port.node, headers: own } as const;
-    // An interceptor may wait before next(), while the program reuses its buffer.
+    // Copy the data, because an interceptor may wait before next(), and the program may reuse its buffer meanwhile.
     const copy = new Uint8Array(bytes);
     const send = (): Promise<unknown> =>
       running(group).caller.ask(call.key, copy, { ...settings, headers: headersArgument(own) });

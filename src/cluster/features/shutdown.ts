@@ -11,8 +11,8 @@ import { invalidValue } from '../input/describe.ts';
 const CLOSE_TIMEOUT_MS = 10_000;
 
 /**
- * A function, which is awaited, or a server. Its close() either calls back or returns a promise, as those of
- * node:http, Fastify and Socket.IO do.
+ * Something to close: a function, which is awaited, or a server. A server's close() either calls back or returns a
+ * promise, as those of node:http, Fastify and Socket.IO do.
  */
 export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
 
@@ -70,7 +70,7 @@ export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number):
 export async function shutDown(plan: ShutdownPlan, clock: Clock, port: ShutdownPort): Promise<void> {
   const errors: unknown[] = [];
   const note = (error: unknown): void => void errors.push(error);
-  // Instances that this member announces for leaves run elsewhere, and go on running.
+  // Skip the instances that this member announces for leaves: they run in other processes, which keep running.
   const own = port.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
   await Promise.all([port.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
   await closeAll(clock, plan, note);
@@ -86,7 +86,7 @@ async function closeAll(clock: Clock, { closables, timeoutMs }: ShutdownPlan, no
   });
   let isLate = false;
   for (const [i, closable] of closables.entries()) {
-    // After the timeout the remaining ones are still started.
+    // Even after the timeout, closing is still started for the remaining entries.
     const closed = close(closable).catch(note);
     if (isLate || (await clock.during(Promise.race([closed, timeout]))) !== 'late') continue;
     isLate = true;
@@ -99,7 +99,7 @@ async function close(closable: Closable): Promise<void> {
   if (typeof closable === 'function') await closable();
   else {
     await new Promise<void>((resolve, reject) => {
-      // Socket.IO closes its HTTP server too, and a program may list both.
+      // Accept a server that is already closed: Socket.IO closes its HTTP server too, and a program may list both.
       const done = (error?: NodeJS.ErrnoException): void =>
         error && error.code !== 'ERR_SERVER_NOT_RUNNING' ? reject(error) : resolve();
       const result = closable.close(done);

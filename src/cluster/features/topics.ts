@@ -27,7 +27,9 @@ export type TopicListener = (message: TopicMessage) => void;
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
   readonly #byTopic = new Map<string, Set<{ readonly listener: TopicListener }>>();
-  /** The last topic, and the bytes in front of its messages. Most messages of a burst have the same. */
+  /**
+   * The most recently used topic, and the encoded prefix of its messages. Most messages of a burst have the same topic.
+   */
   #lastTopic = '';
   #lastHead: Uint8Array | undefined;
 

@@ -64,7 +64,7 @@ export function withTags(members: readonly Member[], tag?: unknown): readonly Me
 /** What is known about one list of members. Each part is made when it is first needed. */
 interface Census {
   readonly living: readonly Member[];
-  /** By the options of oldestOf(). */
+  /** The cached results of oldestOf(), keyed by its options. */
   readonly oldest: Map<string, Member | undefined>;
   zones?: { readonly own: string | undefined; readonly counts: readonly (readonly [string, number])[] };
 }
@@ -73,11 +73,12 @@ interface Census {
 const ANSWERS_MAX = 100;
 
 /**
- * Results are cached per list that members() reads, and are not updated by events. Events arrive later, and until then
- * a member that has just joined would consider itself the oldest.
+ * The census of each member list that members() has returned. It is derived from the list and not updated by events,
+ * because events arrive later than the list changes. Until they do, a member that has just joined would consider itself
+ * the oldest.
  */
 const censuses = new WeakMap<readonly Member[], Census>();
-/** A Member stays the same object until it changes. */
+/** Caches each member's zone tags. This is safe because a Member stays the same object until the member changes. */
 const places = new WeakMap<Member, ZoneTags | undefined>();
 
 function censusOf(all: readonly Member[]): Census {
@@ -116,7 +117,7 @@ function older(a: Member, b: Member): Member {
   return difference < 0 || (difference === 0 && b.name < a.name) ? b : a;
 }
 
-/** Older releases announce their start only together with a zone, in seconds. */
+/** Returns when a member started, ms. Older releases announce their start only together with a zone, and in seconds. */
 function startedMs(member: Member): number {
   return member.startedAt ?? 1000 * (placeOf(member)?.startedS ?? Number.MAX_SAFE_INTEGER);
 }
@@ -140,7 +141,7 @@ export function keepZone(tags: Tags, self: Member): Tags {
 }
 
 /**
- * Combines the list of members with what the layer `zones` answers. Members without a zone do not have it.
+ * Combines the list of members with what the layer `zones` answers. A member without a zone does not run that layer.
  */
 export async function zonesOf(
   all: readonly Member[],

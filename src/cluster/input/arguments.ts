@@ -48,7 +48,7 @@ export function tagsArgument(tags: unknown): Uint8Array {
   );
 }
 
-/** The name or address in a member, a name or an "ip:port". */
+/** Returns the name or address of a target, which may be a Member, a name or an "ip:port". */
 export function targetArgument(field: string, target: unknown): string {
   const name = isRecord(target) ? target['name'] : target;
   if (typeof name !== 'string' || name === '')

@@ -88,12 +88,13 @@ export function parseKey(key: unknown): Uint8Array | string {
     return isKeyLength(key) ? new Uint8Array(key) : `expected ${KEY_FORMS}, got ${key.length} bytes`;
   if (typeof key !== 'string') return `expected ${KEY_FORMS}, got ${describe(key)}`;
   const text = key.trim();
-  // The hex text of a key is also valid base64, but of other bytes.
+  // Refuse a key in hex: it is also valid base64, but would decode to different bytes.
   if ([32, 48, 64].includes(text.length) && /^[0-9a-f]+$/i.test(text)) {
     return `expected ${KEY_FORMS}, got ${text.length} hex characters; pass Buffer.from(hex, 'hex')`;
   }
   const decoded = Buffer.from(text, 'base64');
-  // Node.js ignores invalid characters. Both alphabets are accepted, with or without padding.
+  // Validate the text here, because Node.js ignores invalid characters. Both base64 alphabets are accepted, with or
+  // without padding.
   const urlSafe = text
     .replace(/={1,2}$/, '')
     .replaceAll('+', '-')
@@ -118,7 +119,7 @@ export function isHost(text: string): boolean {
   return parseIp(text) !== undefined || /^(?!\d+$)[^:/\s]+$/.test(text);
 }
 
-/** True for a DNS name. A mistyped IP is none, although getaddrinfo() reads "10.1" as an address. */
+/** True for a DNS name. A mistyped IP does not count as a name, although getaddrinfo() reads "10.1" as an address. */
 export function isHostName(text: string): boolean {
   return /^[\w.-]+$/.test(text) && !/^[\d.]+$/.test(text);
 }

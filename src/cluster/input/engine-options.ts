@@ -2,7 +2,7 @@ import { type EngineOptions, PROFILES } from '../../protocol/base/config.ts';
 import type { Address } from '../../util/address.ts';
 import type { RuntimeSettings } from '../options.ts';
 
-/** What the options of a program say about the engine: the changes to its profile. */
+/** Derives the engine's options from the program's settings, as overrides of the engine's profile. */
 export function engineOptions(settings: RuntimeSettings, address: Address): EngineOptions {
   return {
     ...settings.tuning,

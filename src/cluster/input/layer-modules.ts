@@ -11,7 +11,7 @@ export interface LayerModule {
   readonly options: unknown;
 }
 
-/** Ids for layers of programs. */
+/** The range of ids that a program's own layers may use. */
 const ID_MIN = 16;
 const ID_MAX = 31;
 const BYTES_MAX = 20 * 1048576;

@@ -1,4 +1,4 @@
-// Mistakes that TypeScript reports, and that JavaScript would accept in silence.
+// Run-time checks for mistakes that TypeScript reports, but that JavaScript would silently accept.
 import type { EventEmitter } from 'node:events';
 import { invalidArgument } from '../../util/error-helpers.ts';
 import { closest } from '../../util/misspelling.ts';
@@ -23,7 +23,7 @@ export function checkEventNames(owner: string, emitter: object, names: Readonly<
   });
 }
 
-/** For a private constructor. `internal` is an argument that only start() passes. */
+/** Throws when a program calls a private constructor directly. `internal` is an argument that only start() passes. */
 export function assertStarted(className: string, internal: unknown): void {
   if (internal === undefined)
     throw invalidArgument(`new ${className}() starts nothing; use \`await ${className}.start(options)\``);

@@ -272,7 +272,7 @@ class OptionReader {
     const keys = this.#given['keys'];
     if (keys === undefined) return [];
     if (!Array.isArray(keys)) {
-      // A key must not appear in a log.
+      // Do not quote a string here, because an encryption key must not appear in a log.
       const got = typeof keys === 'string' ? 'a text' : describe(keys);
       this.#problems.push(`keys: expected an array of keys, got ${got}`);
       return [];
@@ -381,7 +381,10 @@ class OptionReader {
     this.#problems.push(...loggerProblems(logger));
   }
 
-  /** The engine checks the ranges of its numbers. Its messages get the option names that the program used. */
+  /**
+   * Lets the engine check the ranges of its numeric settings, and rewrites its messages to use the program's option
+   * names.
+   */
   #askTheEngine(settings: RuntimeSettings): void {
     // Replace everything that the engine should not check here, or that was checked above, by valid values.
     const sound = {
@@ -431,8 +434,8 @@ function oneOf(choices: readonly string[]): string {
 }
 
 /**
- * The seed is not a secret, so node:crypto need not be loaded into the program's thread. Mixing in the clock gives
- * members different seeds even when a program has seeded Math.random().
+ * Returns a seed for the random number generator. It is not a secret, so node:crypto need not be loaded into the
+ * program's thread. Mixing in the clock gives members different seeds even when a program has seeded Math.random().
  */
 function randomSeed(): number {
   return ((Math.random() * 2 ** 32) ^ process.hrtime()[1]) >>> 0;

@@ -33,7 +33,10 @@ export function parseHostPort(text: string, defaultPort: number, field: string):
   return { host, port };
 }
 
-/** Members exchange addresses without an IPv6 zone id, and a link-local address is useless without one. */
+/**
+ * The text for a refused link-local address. Members exchange addresses without an IPv6 zone id, and a link-local
+ * address is useless without one.
+ */
 export const NOT_LINK_LOCAL =
   'another address of that machine than its link-local one (fe80:...), which members cannot use';
 

@@ -1,6 +1,7 @@
 /**
- * hearsay/leaf: only the leaf, in a tenth of the memory of the whole package (docs/leaves.md). Its
- * HearsayError is a class of its own, so compare the `code`.
+ * hearsay/leaf: the entry point that loads only the leaf, and needs a tenth of the memory of the whole package
+ * (docs/leaves.md). It has its own copy of the class HearsayError, so compare an error's `code` instead of using
+ * `instanceof`.
  */
 export { HearsayError } from '../../util/errors.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './leaf.ts';

@@ -346,7 +346,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     });
   }
 
-  /** The addresses behind the names may have changed while no core member was there. */
+  /** Resolves the seeds again, because their addresses may have changed while the leaf had no core member. */
   async #resolveAgain(): Promise<void> {
     if (this.cores.length === 0)
       this.#engine.seeds = await resolved(this.#settings, this.#lookups.signal).catch(() => []);
@@ -371,7 +371,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 }
 
-/** What a member can do and a leaf cannot, and what to do instead. */
+/** The methods that a member has and a leaf lacks, each with advice on what to use instead. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   members: 'a leaf holds no list of members; ask() one of them, or use a member',
   member: 'a leaf holds no list of members; find() says where another leaf is',
@@ -433,7 +433,7 @@ function messageArgument(what: string, data: unknown): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** The error of a core member: its code, and its text. */
+/** Rebuilds an error from a core member's reply, which holds the error's code and message. */
 function errorOf(text: string): HearsayError {
   const end = text.indexOf(' ');
   const code = ERROR_CODES.find((known) => known === text.slice(0, end));

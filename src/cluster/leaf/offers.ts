@@ -11,7 +11,7 @@ type AskCore = (core: number, request: LeafRequest) => Promise<unknown>;
 
 /** What one core member knows of a service. */
 interface CoreOffers {
-  /** The version that it has, or has refused. */
+  /** The version of the service that this core member has accepted or refused. */
   sentVersion: number;
   isBusy: boolean;
 }
@@ -40,7 +40,7 @@ export class LeafRegistration implements AsyncDisposable {
   constructor(service: LeafService, ask: AskCore, renewAll: () => void, forget: () => void) {
     this.name = service.name;
     this.port = service.port;
-    // A copy, because the service is sent again to each later core member.
+    // Keep a copy, because the service is sent again to each later core member.
     this.#service = JSON.parse(JSON.stringify(service));
     this.#ask = ask;
     this.#renewAll = renewAll;
@@ -149,7 +149,7 @@ export class LeafRegistration implements AsyncDisposable {
   }
 }
 
-/** The services of a leaf. Its core members announce them; a new core member hears of all. */
+/** The services of a leaf. Its core members announce them; each new core member is told about all of them. */
 export class LeafOffers {
   readonly #ask: AskCore;
   readonly #cores: () => readonly number[];
@@ -185,14 +185,14 @@ export class LeafOffers {
     return registration;
   }
 
-  /** Core members may have changed. */
+  /** Called when the leaf's core members may have changed. */
   renew(): void {
     if (this.#own.size === 0) return;
     const cores = this.#cores();
     for (const registration of this.#own.values()) registration.renew(cores);
   }
 
-  /** The leaf has stopped. */
+  /** Called when the leaf has stopped. */
   end(): void {
     this.#isOver = true;
     for (const registration of this.#own.values()) registration.giveUp();

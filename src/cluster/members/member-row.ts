@@ -8,10 +8,10 @@ import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/con
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
-/** The first byte of a byte order mark, which Buffer keeps and textOf() removes. */
+/** The first byte of a byte order mark, which matters because Buffer keeps such a mark while textOf() removes it. */
 const BOM_BYTE = 0xef;
 
-/** Most members of a cluster have the same version bytes, so they share one array. */
+/** The most recently decoded version bytes. Most members of a cluster have the same ones, so they share one array. */
 let lastVersions = { low: 0, high: -1, list: [] as readonly number[] };
 
 /** A view of the bytes of copied rows. Buffer makes a string several times faster than TextDecoder. */
@@ -22,13 +22,14 @@ export function bytesOfCopies(words: Int32Array): Buffer {
 /**
  * A member at one moment: a view of a ROW_COPY, which decodes only what is read.
  *
- * The fields use `declare`, because in a join with unoptimised code, defining them would take as long as setting them.
+ * The fields use `declare`, so that no field initializers are emitted. During a join this code is not optimised yet,
+ * and the initializers would take as long as the assignments.
  */
 export class MemberRow implements MemberInfo {
   declare words: Int32Array;
   declare bytes: Buffer;
   declare at: number;
-  /** The public form, once somebody has needed it. */
+  /** The public Member for this row, cached once it has been created. */
   declare member: object | undefined;
   declare private decodedName: string | undefined;
 
@@ -95,7 +96,7 @@ export class MemberRow implements MemberInfo {
     return { ip, port: bytes.readUInt16BE(profileAt + PROFILE.port) };
   }
 
-  /** A new copy each time, because keeping it would double the memory of a row. */
+  /** Returns a new copy of the metadata each time, because keeping it would double the memory of a row. */
   get meta(): Uint8Array {
     const { bytes, profileAt } = this;
     const end = metaEnd(bytes, profileAt, this.words[this.at + ROW_COPY.profileBytes] as number);
@@ -115,7 +116,7 @@ export class MemberRow implements MemberInfo {
     return lastVersions.list;
   }
 
-  /** A plain value. */
+  /** Converts the row to a plain object. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
     const { crashed, isConfirmed, isRepaired, announcesMaps, statusSinceMs, startedMs } = this;
@@ -141,7 +142,7 @@ export class MemberRow implements MemberInfo {
 }
 
 // V8 treats a field as constant until it changes in some object, and then deoptimises all code that reads it. RowCache
-// moves rows, so this changes the fields of one row before any such code exists.
+// moves rows, which changes their fields. So change the fields of a dummy row now, before any optimised code exists.
 const [first, moved] = [new Int32Array(0), new Int32Array(0)];
 Object.assign(new MemberRow(first, bytesOfCopies(first), 0), { words: moved, bytes: bytesOfCopies(moved), at: 1 });
 

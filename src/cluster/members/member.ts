@@ -32,7 +32,7 @@ export interface Member {
    * be paused or cut off.
    */
   readonly failure?: 'crashed' | 'silent';
-  /** Only the member itself increments it. */
+  /** The member's incarnation number. Only the member itself increments it. */
   readonly incarnation: number;
   /**
    * When its process called Cluster.start(), ms since 1970 by the clock of its machine. It distinguishes a restarted
@@ -74,7 +74,10 @@ const IPV4_BYTES = 4;
 
 const tagsOfMeta = new WeakMap<Uint8Array, Tags>();
 
-/** All members share this getter. Creating one per member would make each member ten times as expensive. */
+/**
+ * The getter of `tags`, which all members share. Creating a getter per member would make each member ten times as
+ * expensive.
+ */
 function tags(this: Member): Tags {
   const decoded = tagsOfMeta.get(this.meta) ?? decodeTags(this.meta);
   tagsOfMeta.set(this.meta, decoded);
@@ -115,12 +118,13 @@ function memberOfInfo(info: MemberInfo, selfName: string): Member {
 
 const OCTETS = Array.from({ length: 256 }, (_, octet) => String(octet));
 const DOTTED = OCTETS.map((octet) => `${octet}.`);
-/** Most members of a cluster have the same port. */
+/** The most recently formatted port. Most members of a cluster have the same port. */
 let lastPort = { port: 0, suffix: ':0' };
 
 /**
- * memberOfInfo() without the row's getters. A join makes thousands of members before V8 has optimised
- * anything, and calling and then compiling each getter would cost as much as the member.
+ * Does the same as memberOfInfo(), but reads the row directly instead of through its getters. A join makes thousands of
+ * members before V8 has optimised anything, and calling and then compiling each getter would cost as much as creating
+ * the member.
  */
 function memberOfRow(row: MemberRow, selfName: string): Member {
   const { words, bytes, at, name, profileAt } = row;

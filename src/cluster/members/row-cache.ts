@@ -5,7 +5,7 @@ import { bytesOfCopies, MemberRow } from './member-row.ts';
 
 /** The overhead of one array of copies, in words. */
 const ARRAY_WORDS = 128;
-/** Rows may retain `times` times their own size in memory, plus `words` words. */
+/** The limit for the memory that rows retain: `times` times their own size, plus `words` words. */
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
@@ -14,12 +14,12 @@ const HELD = { times: 3, words: 4096 } as const;
  */
 export class RowCache {
   readonly rows: (MemberRow | undefined)[] = [];
-  /** Words of the arrays that rows may still use. */
+  /** The total size of the arrays that rows may still refer to, in words. */
   #heldWords = 0;
   #movedWords = 0;
   /** The table's change count when all rows were last known to be current. */
   #currentAt = 0;
-  /** Number of new row states since then. The table has counted at least one change for each. */
+  /** Number of new row states taken since `#currentAt`. The table has counted at least one change for each of them. */
   #states = 0;
 
   /** True when each change up to this count has been taken, so that no row needs to be compared. */
@@ -33,8 +33,8 @@ export class RowCache {
   }
 
   /**
-   * Takes the rows of these copies. For copies of events, it adds the events to `events`. Such a copy can be
-   * older than what a read of the table has seen, and is then not kept.
+   * Stores the rows that `words` holds copies of. If the copies stand for events, it also appends those events to
+   * `events`. An event's copy can be older than a row that was already read from the table, and is then not stored.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
     this.#takeRows(words, bytesOfCopies(words), events);
@@ -73,7 +73,7 @@ export class RowCache {
   }
 }
 
-/** Returns the index behind the row's new place. */
+/** Moves a row into `words` at `start`, and returns the index just after it. */
 function moveRow(row: MemberRow, words: Int32Array, bytes: Buffer, start: number): number {
   const { at, words: from } = row;
   row.words = words;

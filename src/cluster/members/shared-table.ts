@@ -14,7 +14,7 @@ import { arenasOf, type SharedArenas } from './shared-arenas.ts';
  */
 const ATTEMPTS_MAX = 100_000;
 /**
- * A reader also uses its previous snapshot after it has read this many rows in vain, because the engine changed the
+ * A reader also uses its previous snapshot after it has had to discard this many rows, because the engine changed the
  * table meanwhile. That takes about 5 ms.
  */
 const WASTED_ROWS_MAX = 300_000;
@@ -88,7 +88,7 @@ export class SharedTableReader {
       slotOf: memberTableSections(this.#arenas.table).slotOfOffset / 4,
     };
     const bytes = bytesOf(name);
-    // A name that is not valid UTF-8 has other bytes in the table.
+    // Skip the index for a name that was not valid UTF-8, because the table holds different bytes for it.
     for (let attempt = name.includes('\ufffd') ? ATTEMPTS_MAX : 0; attempt < ATTEMPTS_MAX; attempt++) {
       const before = Atomics.load(table, SEQ);
       if (before & 1) continue;
@@ -132,7 +132,7 @@ export class SharedTableReader {
     return false;
   }
 
-  /** Copies the changed ones of these rows. Returns false when the sequence word is no longer `before`. */
+  /** Copies those of the given rows that have changed. Returns false when the sequence word is no longer `before`. */
   #refresh(slots: ArrayLike<number>, before: number): boolean {
     const changed = this.#copier.changed(slots, this.#cache.rows);
     if (changed.length === 0) return this.#isUnchanged(before);
@@ -144,9 +144,10 @@ export class SharedTableReader {
   }
 
   /**
-   * This must not be a plain load: on some CPUs, earlier reads could be reordered after it. A read-modify-write is
-   * ordered after them. It is also ordered before any later change, because the owner changes this word only with
-   * Atomics.add (fetch_add), so the owner's next add observes this one. Adding 0 leaves the count unchanged.
+   * Checks that the sequence word is still `before`. This must not be a plain load: on some CPUs, earlier reads could
+   * be reordered after it. A read-modify-write is ordered after them. It is also ordered before any later change,
+   * because the owner changes this word only with Atomics.add (fetch_add), so the owner's next add observes this one.
+   * Adding 0 leaves the count unchanged.
    */
   #isUnchanged(before: number): boolean {
     return Atomics.add(this.#copier.table, SEQ, 0) === before;

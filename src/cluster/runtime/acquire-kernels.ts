@@ -33,7 +33,7 @@ export function acquireKernels(
   const chosen = chooseBackend(settings.backend as BackendRequest | undefined);
   const backend = { name: chosen.name, reason: chosen.reason };
   const options = { rngSeed: settings.rngSeed, shared, defaultPort: port };
-  // The table needs no more rows than members are allowed: above that it refuses new ones.
+  // The table needs at most `membersMax` rows, because it refuses further members.
   const maxMembers = Math.min(membersMax, shared ? SHARED_MEMBERS : INLINE_MEMBERS);
   if (shared) return { kernels: chosen.createEngineKernels({ ...options, maxMembers }), backend };
   const kernels = chosen.createEngineKernels({ ...options, ...ofThread.get(chosen.name), maxMembers });

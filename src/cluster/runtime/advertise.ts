@@ -18,9 +18,9 @@ import { isSource } from '../seeds/prefixes.ts';
 /** Chooses a node's bind address, advertised address and name, when the program does not. */
 
 /**
- * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. So a
- * second process needs no settings, and usually gets the same port after a restart. `usesV6`: without a host,
- * listen on IPv6 as well as IPv4.
+ * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. A second
+ * process therefore needs no settings, and usually gets the same port after a restart. With `usesV6`, a `bind` without
+ * a host listens on IPv6 as well as IPv4.
  */
 export function bindCandidates(bind: HostPort | undefined, isLocal: boolean, usesV6 = false): readonly HostPort[] {
   const wildcard = usesV6 ? '::' : '0.0.0.0';
@@ -72,8 +72,8 @@ export async function withAdvertisedIp(settings: RuntimeSettings): Promise<Runti
 }
 
 /**
- * The address that this node advertises: the option `advertise`, else the bound address. When bound to all addresses:
- * `routed`, from which it sends to its seeds, else a guess.
+ * The address that this node advertises: the option `advertise`, else the bound address. A node that is bound to all
+ * addresses advertises `routed`, the source address of its route to the seeds, or else a guess.
  */
 export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
   if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };
@@ -83,8 +83,8 @@ export function advertisedAddress(advertise: HostPort | undefined, bound: Addres
 }
 
 /**
- * Bridges and tunnels for the containers and virtual machines of this host. Other hosts have the same
- * addresses.
+ * Matches the names of bridges and tunnels for the containers and virtual machines of this host. Their addresses are
+ * useless to advertise, because other hosts use the same ones.
  */
 const VIRTUAL_INTERFACE = /^(docker|br-[0-9a-f]{12}$|virbr|veth|cni|podman|lx[cd]br|flannel|cali|kube-|vboxnet|vmnet)/;
 
@@ -100,7 +100,7 @@ function outerAddresses(): NetworkInterface[] {
   return (outer.length > 0 ? outer : usable).map(({ entry }) => entry);
 }
 
-/** True when this machine has addresses for others, and none of them is IPv4. */
+/** True when this machine has addresses that other machines may reach, and none of them is IPv4. */
 export function hasOnlyV6(): boolean {
   const all = outerAddresses();
   return all.length > 0 && all.every(({ family }) => family === 'IPv6');

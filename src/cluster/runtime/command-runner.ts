@@ -28,8 +28,8 @@ import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts
 /** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
 const PING_TIMEOUT_MS = 5000;
 /**
- * Maximum number of name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed
- * again.
+ * Maximum number of name conflicts that are checked at a time. Anybody can cause a conflict report, and dropping one is
+ * harmless because a real conflict is reported again.
  */
 export const CONFLICT_CHECKS_MAX = 3;
 /** First and last delay between the checks whether other members see this node, ms. The delay doubles each time. */
@@ -83,7 +83,7 @@ export class CommandRunner {
     return command(...args);
   }
 
-  /** The engine has reported the outcome of a request. */
+  /** Called when the engine reports the outcome of a request. */
   onDone(outcome: DoneEvent): void {
     this.#waiters.get(outcome.request)?.(outcome);
   }
@@ -131,7 +131,7 @@ export class CommandRunner {
     if (member.name === engine.config.name) return true;
     if (this.#conflictChecks >= CONFLICT_CHECKS_MAX) return false;
     this.#conflictChecks++;
-    // The engine is still reporting events.
+    // Wait first, because the engine is still reporting events and cannot be called.
     await new Promise<void>((resolve) => clock.soon(resolve));
     const ask = async (at: Address): Promise<boolean> =>
       !this.#isClosed && (await this.#run((it, now) => it.ping(now, member.name, at))).ok;

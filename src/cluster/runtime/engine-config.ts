@@ -23,7 +23,10 @@ const STOPWATCH: Stopwatch = {
   workedUs: threadCpuUs,
 };
 
-/** The settings of the engine, with what only the runtime has: its address, secrets, clocks and layers. */
+/**
+ * Builds the engine's configuration from the settings and from what only the runtime has: its address, secrets, clocks
+ * and layers.
+ */
 export function engineConfig(
   settings: RuntimeSettings,
   hooks: RuntimeHooks,

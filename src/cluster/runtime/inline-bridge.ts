@@ -51,9 +51,9 @@ export async function startInline(
   sink: RuntimeSink,
   signal: AbortSignal | undefined,
 ): Promise<Bridge> {
-  // It may have aborted while this file was loaded.
+  // The signal may have aborted while this module was being loaded.
   signal?.throwIfAborted();
-  // A runtime on this thread makes no runs of changes.
+  // The cast is safe: a runtime on this thread reports plain events, never runs of changes.
   const runtime = new NodeRuntime(settings, hooks, false, sink as RuntimeSink<RuntimeEvent>);
   const abort = (): void => void runtime.stop();
   signal?.addEventListener('abort', abort, { once: true });

@@ -97,7 +97,7 @@ function parseList(message: Uint8Array): readonly MemberInfo[] {
       status: state as Status,
       vsn: [...(vsn ?? NO_BYTES)],
       extended: ext !== 0,
-      // A member list does not contain this.
+      // A push/pull member list does not say whether a member is stalled.
       stalled: false,
       replicates: false,
       unpacks: false,

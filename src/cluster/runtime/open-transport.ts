@@ -55,7 +55,8 @@ export async function openTransport(
 async function netTransport(settings: RuntimeSettings, bind: HostPort): Promise<NetTransport> {
   const [ip] = await resolveHost(bind.host, 'bind');
   if (!ip) throw new HearsayError('ERR_RESOLVE_FAILED', `bind: ${JSON.stringify(bind.host)} has no address`);
-  // 'js' means no native code at all, so that tests use only the fallback.
+  // The backend 'js' means no native code at all, not even the batched socket, so that tests can exercise the fallback
+  // alone.
   const wantsNative = settings.transport === 'batched' || (settings.transport === 'auto' && settings.backend !== 'js');
   const transport = new NetTransport({
     bind: { ip, port: bind.port },

@@ -22,10 +22,7 @@ const CONFLICT_QUIET_MS = 30_000;
 const CONFLICTS_MAX = 256;
 /** Pause between two checks for rejected senders, ms. */
 const LOOK_MS = 500;
-/**
- * When a warning has changed, it is repeated after this time, ms, then after twice as long, and so on up to
- * the second number.
- */
+/** The delay before a changed warning is repeated, ms. It starts at the first value, and doubles up to the second. */
 const REPEAT_MS = 10_000;
 const REPEAT_MAX_MS = 3_600_000;
 
@@ -54,8 +51,8 @@ export class OperatorWarnings {
   readonly #conflicts = new Map<string, number>();
   readonly #startedMs = performance.now();
   /**
-   * True when there were other members at some time. If this node is alone later, its setup is not the
-   * reason.
+   * True when there were other members at some time. If this node is alone later, its configuration is therefore not
+   * the cause.
    */
   #hasMet = false;
   /** True while no seed has answered, although one was asked. */
@@ -63,7 +60,7 @@ export class OperatorWarnings {
   #nextLookMs = 0;
   /** The count of dropped messages when the last warning was given. */
   #dropped = 0;
-  /** The last rejected sender at our last check, by REJECT code. */
+  /** The most recently rejected sender for each REJECT code, as of our last check. */
   readonly #rejected: (Address | undefined)[] = [];
   readonly #reported = new Map<WarningCode, { message: string; pauseMs: number; quietUntilMs: number }>();
   /**
@@ -82,7 +79,7 @@ export class OperatorWarnings {
     this.#settings = settings;
   }
 
-  /** start() is about to resolve. */
+  /** Called when start() is about to resolve. */
   begin(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
@@ -111,7 +108,7 @@ export class OperatorWarnings {
     return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN'));
   }
 
-  /** Always returns false: the program cannot correct this. */
+  /** Warns about a faulty layer. Always returns false, because the program cannot act on the event. */
   #noteLayer(layer: string, reason: string): false {
     const message = `the layer ${JSON.stringify(layer)} was stopped, and this node continues without it: ${reason}`;
     this.#warn('HEARSAY_LAYER_STOPPED', { layer }, message);
@@ -202,7 +199,9 @@ export class OperatorWarnings {
     return error;
   }
 
-  /** `dropped` messages did not fit into the queue of the program, since the start. */
+  /**
+   * Warns about dropped messages. `dropped` is the number that did not fit into the program's queue since the start.
+   */
   noteDropped(dropped: number): void {
     if (dropped === this.#dropped) return;
     const message = `the program takes its messages more slowly than they arrive, and ${dropped} were dropped so far. Make its listeners faster, unblock its event loop, or send less.`;
@@ -237,7 +236,10 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_JOIN_REFUSED', {}, `${REFUSED}.`);
   }
 
-  /** A seed that is not running is normal, but one with other keys will never answer. */
+  /**
+   * Warns about seeds with other encryption keys. A seed that is not running is normal, but one with other keys will
+   * never answer.
+   */
   #noteOtherKeys({ problems }: JoinOutcome): void {
     const deaf = problems.filter(({ why }) => isKeyProblem(why));
     if (deaf.length === 0) return;
@@ -245,7 +247,7 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_KEYS_DIFFER', { problems: deaf }, message);
   }
 
-  /** No seed has answered, and nobody has joined this node either. */
+  /** Warns that no seed has answered, and that nobody has joined this node either. */
   #noteAlone({ problems, onlySelf }: JoinOutcome): void {
     const { seeds, rejoinIntervalMs } = this.#settings;
     const name = JSON.stringify(this.#settings.name);
@@ -268,7 +270,7 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_NAME_TAKEN', { name, other: this.nameConflict }, message);
   }
 
-  /** Returns false when it must be reported later. */
+  /** Warns about a sender with other settings. Returns false when the warning must be postponed. */
   #noteMismatch(code: (typeof MISMATCHES)[number], from: Address): boolean {
     const { keys, label } = this.#settings;
     const ip = formatIp(from.ip);

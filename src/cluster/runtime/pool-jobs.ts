@@ -10,7 +10,7 @@ const FAILED: OpenOutcome = {
   answered: false,
 };
 
-/** Opens and packs large messages in the pool's thread. */
+/** Decodes and encodes large messages in the pool's thread. */
 export class PoolJobs implements StreamJobs {
   #backend: BackendName = 'js';
   #isStarted = false;

@@ -6,13 +6,16 @@ interface Started {
   readonly isStopped: boolean;
 }
 
-/** On the global object, because a hot reload may load this module again too. */
+/**
+ * The key under which the last start is stored on the global object. A module variable would not do, because a hot
+ * reload may load this module again.
+ */
 const LAST_START = Symbol.for('hearsay.lastStart');
 const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly cluster: WeakRef<Started> } };
 
 /**
- * Warns when a start repeats that of a member that still runs, as after a hot reload. With a `name` or a
- * `bind`, a repeated start fails by itself or is intended.
+ * Warns when a member is started with the same settings as one that still runs in this process, as after a hot reload.
+ * There is no warning with a `name` or a `bind`, because a repeated start then either fails by itself or is intended.
  */
 export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {
   if (naming === 'given' || bind !== undefined) return;

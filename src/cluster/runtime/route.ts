@@ -7,7 +7,7 @@ import { expandSeeds, resolveSeed } from './seeds.ts';
 /** How long the start waits for the names of seeds before it chooses its address without them, ms. */
 const RESOLVE_MS = 3000;
 
-/** Addresses of one source that are tried. Each try opens a socket. */
+/** Maximum number of addresses that are tried per seed source. Each try opens a socket. */
 const TRIED_MAX = 8;
 
 /** What the routing table says about the way to the seeds. */

@@ -50,8 +50,9 @@ import { joinFailed } from './targets.ts';
 const JOIN_RETRY_MS = 250;
 
 /**
- * A blocked program writes no keepalives, and the other side tolerates that only once the stall is announced. With a
- * `stallAfterMs` above this value the announcement could come too late, so the engine keeps the links, ms.
+ * The largest `stallAfterMs` with which links are handed to the program's thread, ms. A blocked program writes no
+ * keepalives, and the other side tolerates that only once the stall is announced. With a larger value the announcement
+ * could come too late, so the engine keeps the links.
  */
 const HANDOVER_STALL_MS_MAX = 2000;
 
@@ -88,7 +89,7 @@ export class NodeRuntime {
   readonly #outbox: EventOutbox;
   /** Events of the engine in this turn. */
   #events: RuntimeEvent[] = [];
-  /** undefined when the program runs on this thread. */
+  /** Records member events for the program's thread; undefined when the program runs on this thread. */
   readonly #changes: ChangeLog | undefined;
   #stopped = false;
   /** The error that ended this node. */
@@ -285,14 +286,18 @@ export class NodeRuntime {
 
   /**
    * Collects the datagrams of a turn, so that they need only one call of the kernel. Inline engines share their codec,
-   * so they can collect only with the batched socket, which ends its turn before another socket runs.
+   * so they can collect datagrams only with the batched socket, which delivers its whole batch before another socket
+   * runs.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);
     if (!this.#shared && !this.#isBatched) this.#driver.handlePackets();
   }
 
-  /** With the program's own transport the driver polls a heartbeat table. */
+  /**
+   * Returns the socket's heartbeat offload, if any. With the program's own transport, the driver polls a heartbeat
+   * table instead.
+   */
   #keepHeartbeats(config: EngineConfig): HeartbeatOffload | undefined {
     if (this.#hooks.transport) return undefined;
     const heartbeatTable = new HeartbeatTable(ONE_ROW);
@@ -379,7 +384,7 @@ export class NodeRuntime {
       this.#outbox.push([event]);
   }
 
-  /** In a Serf pool, the user state of a push/pull is Serf's. */
+  /** Returns the engine's hooks. In a Serf pool, the user state of a push/pull carries Serf's state. */
   #engineHooks(): RuntimeHooks {
     if (!this.#settings.serfPool) return this.#hooks;
     return {
@@ -423,8 +428,8 @@ export class NodeRuntime {
     if (this.#events.length === 0) return;
     const events = this.#events;
     this.#events = [];
-    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not stop the
-    // clock.
+    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not keep the
+    // engine's timer from being set.
     this.#outbox.push(events);
     this.#operatorWarnings.noteDropped(this.#outbox.stats.messagesDropped);
   }

@@ -6,10 +6,10 @@ import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
 
 /**
- * Finds the addresses of seeds. A host name gives all its A and AAAA records, because a headless service of
- * an orchestrator lists every member there. A seed without a port is tried at 7946 and at `ownPort`. For this
- * machine the ports after 7946 are tried too, because further processes use them. So the first process finds
- * the others again after a restart.
+ * Finds the addresses of seeds. A host name gives all its A and AAAA records, because a headless service of an
+ * orchestrator lists every member there. A seed without a port is tried at 7946 and at `ownPort`. For this machine the
+ * ports after 7946 are tried too, because further processes use them. That lets the first process find the others again
+ * after a restart.
  */
 export async function findSeeds(
   seeds: readonly string[],

@@ -28,7 +28,10 @@ import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { programLinks } from './program-links.ts';
 
-/** From this length on, transferring a buffer to the other thread costs less than copying it, bytes. */
+/**
+ * Minimum length from which a buffer is transferred to the other thread, because that then costs less than copying it,
+ * bytes.
+ */
 const MOVED_BYTES_MIN = 16 * 1024;
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;
@@ -159,7 +162,7 @@ export class WorkerBridge implements Bridge {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
       this.#pending.set(id, { resolve: resolve as (value: unknown) => void, reject });
-      // The data of a broadcast is a copy already.
+      // The data of a broadcast is already our own copy, so its buffer can be transferred.
       const data = name === 'broadcast' ? (args[0] as Uint8Array<ArrayBuffer>) : undefined;
       const moved = data && data.length >= MOVED_BYTES_MIN ? [data.buffer] : [];
       this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker, moved);
@@ -185,7 +188,7 @@ export class WorkerBridge implements Bridge {
     this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
   }
 
-  /** Returns false for a report. */
+  /** Handles a message from the worker. Returns false when it is an unsolicited report, which is handled elsewhere. */
   #receive(message: Exclude<FromWorker, number | Uint8Array>): boolean {
     switch (message.kind) {
       case 'answer':

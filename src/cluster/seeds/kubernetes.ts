@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { formatAddress, parseIp } from '../../util/address.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 
-/** What Kubernetes puts into each pod. */
+/** The folder with the service account's credentials, which Kubernetes mounts into each pod. */
 const ACCOUNT_FOLDER = '/var/run/secrets/kubernetes.io/serviceaccount';
 const REQUEST_MS = 10_000;
-/** A list of 10,000 pods has some 5 MB. */
+/** Maximum size of the API server's answer. A list of 10,000 pods has about 5 MB. */
 const ANSWER_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The part of an EndpointSliceList (discovery.k8s.io/v1) that is read here. */
@@ -41,13 +41,13 @@ export async function kubernetesMembers(
     port,
     signal: AbortSignal.any([AbortSignal.timeout(REQUEST_MS), ...(signal ? [signal] : [])]),
     ca: account('ca.crt'),
-    // Kubernetes writes a new token each hour.
+    // Read the token for each request, because Kubernetes writes a new one each hour.
     headers: { authorization: `Bearer ${account('token')}`, accept: 'application/json' },
     path: `/apis/discovery.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/endpointslices?labelSelector=${encodeURIComponent(`kubernetes.io/service-name=${service}`)}`,
   });
   return ((list as SliceList).items ?? []).flatMap(({ ports, endpoints }) => {
     const named = (start: RegExp) => ports?.find(({ name }) => start.test(name ?? ''));
-    // Any other port may be that of the application, even if it is the only one.
+    // Use only a port with one of these names. Any other port may be the application's, even if it is the only one.
     const port = (named(/^gossip/) ?? named(/^(serf(?!-?wan)|memberlist)/))?.port ?? DEFAULT_PORT;
     const present = (endpoints ?? []).filter(({ conditions }) => conditions?.terminating !== true);
     const ips = present.flatMap(({ addresses = [] }) => addresses.flatMap((address) => parseIp(address) ?? []));

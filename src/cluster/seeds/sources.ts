@@ -17,13 +17,12 @@ export interface Source {
 }
 
 const COMMAND_MS = 10_000;
-/** A line for each of some 10,000 members. */
+/** Maximum size of a command's output, which is enough for one line for each of about 10,000 members. */
 const COMMAND_OUTPUT_BYTES = 1024 * 1024;
 
 /**
- * Reads one way to find members: `dns+host:port`, `dnssrv+_gossip._tcp.name`, `exec=command`,
- * `k8s=namespace/service`. undefined: the text is a plain address or host name, which the cluster looks up
- * itself.
+ * Parses a seed source: `dns+host:port`, `dnssrv+_gossip._tcp.name`, `exec=command`, `k8s=namespace/service`. Returns
+ * undefined when the text is a plain address or host name, which the cluster looks up itself.
  */
 export function parseSource(text: string): Source | undefined {
   const source = splitSource(text);
@@ -50,7 +49,10 @@ const FINDERS: Readonly<Record<string, Finder>> = {
   'k8s=': (text, signal) => kubernetesMembers(text, process.env, undefined, signal),
 };
 
-/** All addresses of hosts with or without a port. One that is unusable or has just disappeared does not hide the others. */
+/**
+ * Resolves hosts, with or without a port, to all their addresses. A host that is unusable or has just disappeared is
+ * skipped.
+ */
 async function addressesOf(places: readonly string[]): Promise<string[]> {
   const found = places.map(async (place) => {
     const { host, port } = parseHostPort(place, 0, 'address of a member');

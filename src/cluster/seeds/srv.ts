@@ -7,7 +7,7 @@ export async function resolveSrv(
   resolvConf = readResolvConf(),
 ): Promise<SrvRecord[]> {
   const dns = process.getBuiltinModule('node:dns/promises');
-  // A resolver of its own can be cancelled.
+  // Use a separate resolver, so that the lookup can be cancelled.
   const resolver = new dns.Resolver();
   resolver.setServers(dns.getServers());
   const cancel = (): void => resolver.cancel();
