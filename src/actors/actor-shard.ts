@@ -11,9 +11,9 @@ import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /**
- * A handoff waits this long for an alarm's handler, ms. No caller waits for the handler's result, and the alarm runs
- * again at the next owner. The time is short because a host whose probe of the store has hung for 4 s must still have
- * its shards back within 5 s.
+ * A handoff waits this long for an alarm's handler, ms. Aborting the handler is harmless: no caller waits for its
+ * result, and the alarm runs again at the next owner. The time is short because a host whose probe of the store has
+ * hung for 4 s must still have its shards back within 5 s.
  */
 const ALARM_GRACE_MS = 500;
 
@@ -32,13 +32,13 @@ export type Answer = string | typeof REDIRECT;
 /** The unanswered calls of one key. */
 interface Mailbox {
   size: number;
-  /** The run of the method that has the turn. */
+  /** The run of the method that is executing for this key now. */
   run: Run | undefined;
   /** The calls that wait for their turn, the oldest first. A call that is woken with a refusal ends without running. */
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
   /** The answer of the latest call that has succeeded. */
   answer: string | undefined;
-  /** Set while an alarm's handler has the turn. Ends its run without a change. */
+  /** Set while an alarm's handler is running for this key. Calling it ends that run without a change. */
   interrupt?: (() => void) | undefined;
 }
 
@@ -70,7 +70,7 @@ export class ActorShard {
     const refusal = this.#refusalOf(mailbox, key, request);
     if (refusal) return answerOf(refusal);
     const running = this.#run(mailbox, key, request);
-    // Most calls without a store have ended by now, and no other call has to find their mailbox.
+    // Without a store, most calls have already ended here, so their mailbox need not be stored for later calls.
     if (mailbox.size === 0) return mailbox.answer ?? running;
     if (!known) this.#mailboxes.set(key, mailbox);
     return running;
@@ -113,7 +113,10 @@ export class ActorShard {
     );
   }
 
-  /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
+  /**
+   * Runs one call. It awaits only actual promises, so with a synchronous method and state in memory, the call completes
+   * synchronously.
+   */
   async #run(mailbox: Mailbox, key: string, request: Request): Promise<Answer> {
     const host = this.#host;
     const { definition, clock } = host;
@@ -145,9 +148,10 @@ export class ActorShard {
       run.session = session;
       const running = (isAlarm ? invokeAlarm : invoke)({ host, key, request, run }, stored);
       outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
-      // The handler was aborted, which is no failure of its own.
+      // The shard has closed and aborted the handler, so do not count this as a failure of the handler.
       if (outcome.failure && this.#isClosed) throw MOVED;
-      // A host without alarm support leaves the alarm behind when it deletes an actor.
+      // Also write when an alarm has no actor, to delete it: a host without alarm support leaves the alarm behind when
+      // it deletes an actor.
       if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {

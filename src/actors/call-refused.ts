@@ -18,7 +18,9 @@ export class CallRefused extends HearsayError {
   }
 }
 
-/** Not `instanceof`, because a process may load both the ES module and the CommonJS one. */
+/**
+ * Recognizes a CallRefused without `instanceof`, because a process may load both the ES module and the CommonJS one.
+ */
 export function isCallRefused(error: unknown): error is CallRefused {
   return (error as CallRefused | undefined)?.code === 'ERR_CALL_REFUSED';
 }

@@ -7,9 +7,12 @@ import type { Frame } from './wire.ts';
 const NONE: readonly Frame[] = [];
 /** AsyncLocalStorage slows all promises of a process from its first use on, so synchronous methods avoid it. */
 const storage = new AsyncLocalStorage<Run>();
-/** Functions without `async` that have returned a promise. */
+/** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
-/** The runs in which such a function first returned a promise. Their later calls cannot be attributed to them. */
+/**
+ * The runs in which a function without `async` first returned a promise. They ran outside AsyncLocalStorage, so the
+ * calls that they make later cannot be attributed to them.
+ */
 const untracked = new Set<Run>();
 let synchronous: Run | undefined;
 
@@ -27,7 +30,10 @@ export function outputGate(): Promise<unknown> | undefined {
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
-/** `call` calls `method`. An alarm is always tracked, because an untracked run would hold up unrelated calls. */
+/**
+ * Runs `call`, which invokes `method`, so that the calls it makes are attributed to `run`. An alarm is always tracked,
+ * because an untracked run would hold up unrelated calls.
+ */
 export function runInScope(run: Run, method: object, isAlarm: boolean, call: () => unknown): unknown {
   const isAsync = isAlarm || returnsPromise.has(method) || Symbol.toStringTag in method;
   const outer = synchronous;

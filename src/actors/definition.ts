@@ -8,10 +8,13 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 const MAILBOX = 1024;
 const COUNT = 256;
 const STORED_IDLE_MS = 300_000;
-/** Without a store a takeover loses state, so a pause or a short partition must not cause one. */
+/**
+ * The default `takeoverMs` without a store. A takeover then loses state, so a pause or a short partition must not cause
+ * one.
+ */
 const MEMORY_TAKEOVER_MS = 10_000;
 const INT32_MAX = 2 ** 31 - 1;
-/** `await` and JSON.stringify() look for these on a stub. */
+/** Names that a method cannot have, because `await` and JSON.stringify() look for them on a stub. */
 export const RESERVED_METHODS: readonly string[] = ['then', 'toJSON'];
 
 const FORMS = {
@@ -28,7 +31,7 @@ export interface Definition {
   readonly init: (key: string) => unknown;
   readonly methods: ReadonlyMap<string, Method>;
   readonly alarm: Method | undefined;
-  /** Why its actors can have no alarms. */
+  /** The reason why these actors cannot have alarms, if there is one. */
   readonly alarmProblem: string | undefined;
   readonly store: ActorStore | undefined;
   readonly version: number;

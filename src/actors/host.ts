@@ -1,4 +1,4 @@
-// Actors as the callbacks of shards.
+// Implements actors as the callbacks of shards.
 
 import type { Cluster, ShardGain, ShardLoss, Shards, ShardsOptions } from '../index.ts';
 import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.ts';
@@ -35,7 +35,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
   let port: HostPort;
   let scheduler: AlarmScheduler | undefined;
   const process = `${cluster.self.name}/${cluster.self.startedAt}/${name}/`;
-  // Callbacks run only after cluster.shards() has returned.
+  // `shards` is not assigned yet, but callbacks use this clock only after cluster.shards() has returned.
   const clock: Shards['clock'] = { now: () => shards.clock.now(), after: (ms, run) => shards.clock.after(ms, run) };
   const host: Host = {
     definition,

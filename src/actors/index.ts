@@ -59,7 +59,7 @@ export function actors<State extends object, Methods>(
   name: string,
   options: ActorsOptions<State, Methods>,
 ): Actors<Methods> & JsonCheck<State>;
-/** Only calls them: `actors<typeof methods>(cluster, 'carts')`. */
+/** Calls the actors of a name without hosting them: `actors<typeof methods>(cluster, 'carts')`. */
 export function actors<Methods>(cluster: ActorsCluster, name: string): Actors<Methods>;
 export function actors(cluster: ActorsCluster, name: string, options?: unknown): Actors<unknown> {
   if (typeof cluster?.shards !== 'function') throw invalidArgument('cluster: expected a started Cluster');

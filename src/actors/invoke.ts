@@ -17,7 +17,7 @@ const NO_RESULT = encodeResult(undefined);
 export interface Effect {
   /** The encoded result. */
   readonly answer: string;
-  /** The same object as before the run when nothing has changed. */
+  /** The state after the run. It is the same object as before the run when nothing has changed. */
   readonly state: StoredActor | undefined;
   /** The exception of an alarm's handler. */
   readonly failure?: { readonly error: unknown };
@@ -91,7 +91,10 @@ function currentJson({ init, migrate, version }: Definition, key: string, stored
   throw new Refusal('ERR_STATE_VERSION', `the call did not run: ${problem}`);
 }
 
-/** A method changes its state in place, which it could not do with a number or a string. */
+/**
+ * Serializes a state, which must be an object or an array. A method changes its state in place, which it could not do
+ * with a number or a string.
+ */
 function objectJson(state: unknown, root: string): string {
   if (typeof state === 'object' && state !== null) return toJson(state, root);
   throw new TypeError(`${root}: expected an object or an array, got ${state === null ? 'null' : typeof state}`);

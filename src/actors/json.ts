@@ -1,9 +1,11 @@
-/** Deeper nesting is refused. That also ends a circular reference. */
+/** The maximum nesting depth. Deeper values are refused, which also catches circular references. */
 const DEPTH_MAX = 100;
 /** Maximum number of characters of a path in an error. */
 const PATH_CHARACTERS = 200;
 
-/** A text that JSON leaves as it is. This test is several times faster than JSON.stringify() in Node 20. */
+/**
+ * Matches a string that needs no escaping in JSON. This test is several times faster than JSON.stringify() in Node 20.
+ */
 const PLAIN_TEXT = /^[ !#-[\]-\ud7ff]*$/;
 
 interface Problem {
@@ -35,7 +37,7 @@ function problemIn(value: unknown, depth: number): Problem | undefined {
     }
     return undefined;
   }
-  // Not a comparison with Object.prototype, which differs inside a test runner's own realm.
+  // Do not compare with Object.prototype, which is a different object inside a test runner's own realm.
   const prototype = Object.getPrototypeOf(value);
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
     return { path: '', found: prototype.constructor?.name || 'an instance of a class' };

@@ -13,7 +13,10 @@ interface Waiter {
   end(hasTurn: boolean): void;
 }
 
-/** Limits the concurrent loads of one host. Calls go before alarms, so that a burst of alarms gets no call refused. */
+/**
+ * Limits the concurrent loads of one host. Loads for calls take priority over loads for alarms, so that a burst of
+ * alarms does not cause calls to be refused.
+ */
 export class LoadQueue {
   readonly #clock: ShardClock;
   readonly #limitMs: number;
@@ -27,7 +30,10 @@ export class LoadQueue {
     this.#limitMs = limitMs;
   }
 
-  /** False when the load is refused. Otherwise leave() must follow. */
+  /**
+   * Waits for a free place. The result is false when the load is refused; otherwise the caller must call leave()
+   * afterwards.
+   */
   enter(isForAlarm: boolean): boolean | Promise<boolean> {
     if (this.#running < LOADS_MAX) {
       this.#running++;

@@ -8,7 +8,7 @@ import { Refusal } from './wire.ts';
 /** The states of a shard without a store. They move with it. */
 export class MemoryStates implements States, Session {
   readonly #cache: StateCache;
-  /** The size of pack(). */
+  /** The size of what pack() would return, bytes. */
   #bytes = HEADER.length;
   /** No alarm is due before this time, so most polls need no scan. */
   #noAlarmBefore = Number.NEGATIVE_INFINITY;

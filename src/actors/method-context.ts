@@ -44,7 +44,8 @@ export class MethodContext implements AlarmContext {
     }
     // A store keeps a 64-bit integer. `|| 0` removes -0.
     const at = Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(time))) || 0;
-    // An alarm in the past queues behind those that are due already, so a loop of them starves no other.
+    // An alarm in the past is due now, not earlier. It then queues behind the alarms that are already due, so an actor
+    // that keeps setting past alarms starves no other.
     this.#run.alarm = { at, failures: 0, dueAt: Math.max(at, this.now()) };
   }
 

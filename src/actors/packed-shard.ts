@@ -10,8 +10,9 @@ import type { StoredActor, StoredAlarm } from './store.ts';
  */
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * A packed shard is this line, then `key as JSON, tab, version, tab, state` for each actor. An alarm is such a line
- * too, whose key is in an array. A release without alarms takes it for an actor that nobody calls, and passes it on.
+ * A packed shard consists of this header line, followed by a line `key as JSON, tab, version, tab, state` for each
+ * actor. An alarm has a line of the same form, with its key wrapped in an array. A release without alarms treats that
+ * line as an actor that nobody calls, and passes it on.
  */
 export const HEADER = 'hearsay actors 1\n';
 /** The `version` in the line of an alarm. */
@@ -53,12 +54,13 @@ export function unpack(packed: Uint8Array): Map<string, StoredActor> {
   for (const line of text.slice(HEADER.length).split('\n').slice(0, -1)) {
     const [keyJson = '', version, json = ''] = line.split('\t');
     const key: string | [string] = JSON.parse(keyJson);
-    // A substring would keep the text of the whole shard alive.
+    // Copy the JSON, because a substring would keep the text of the whole shard in memory.
     if (typeof key === 'string') actors.set(key, { version: Number(version), json: textOf(bytesOf(json)) });
     else alarms.push([key[0], JSON.parse(json)]);
   }
   for (const [key, alarm] of alarms) {
-    // A release without alarms may have deleted the actor, or kept the alarms of two copies, the winner's first.
+    // The shard may have passed through a release without alarms. That release may have deleted the alarm's actor, or
+    // kept the alarms of two merged copies, with the winner's first.
     const actor = actors.get(key);
     if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
   }

@@ -15,13 +15,16 @@ export class Run {
   readonly chain: readonly Frame[];
   /** Set once the state was read. */
   session: Session | undefined;
-  /** The run has passed its turn to the next call. */
+  /** True once the run has ended, so that the next call of its key may start. */
   isOver = false;
   deletes = false;
   /** The actor's alarm, as the method has left it so far. */
   alarm: StoredAlarm | undefined;
   readonly #clock: ShardClock;
-  /** One hold for the unanswered call, and one while the method's promise is pending, even after its timeout. */
+  /**
+   * Counts what keeps the run alive: one hold while the call is unanswered, and one while the method's promise is
+   * pending, even after its timeout.
+   */
   #holds = 1;
   #confirmation: Promise<void> | undefined;
   #abort: AbortController | undefined;

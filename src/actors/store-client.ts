@@ -30,7 +30,7 @@ export class StoreClient {
   #verification: Promise<void> | undefined;
   #hasAcquired = false;
 
-  /** `process` differs between hosts. */
+  /** `process` identifies this process, and differs between hosts. */
   constructor(store: ActorStore, definition: Definition, port: StorePort, clock: ShardClock, process: string) {
     this.#store = store;
     this.#alarmStore = definition.alarmProblem ? undefined : (store as AlarmStore);
@@ -113,7 +113,7 @@ export class StoreClient {
   async #probe(): Promise<void> {
     const { name, timeoutMs } = this.#definition;
     if (this.#store.identify) await this.#identify();
-    // A store may create its tables in the first acquire().
+    // Probe with load() only after an acquire(), because a store may create its tables in the first acquire().
     else if (this.#hasAcquired) await this.#limited('load', () => this.#store.load(name, '', timeoutMs));
   }
 

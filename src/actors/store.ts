@@ -33,8 +33,9 @@ export interface ActorStore {
    */
   commit(name: string, shard: number, token: number, changes: StateChanges, timeoutMs?: number): Promise<boolean>;
   /**
-   * Records `proposal` for the name unless a number is recorded, and returns the recorded one. Hosts that get
-   * different numbers have different databases. It also probes a store that has failed; without it, load() does.
+   * Records `proposal` for the name unless a number is recorded, and returns the recorded one. Hosts that get different
+   * numbers have different databases. It is also used to probe a store that has failed. If it is missing, load() is
+   * used for that.
    */
   identify?(name: string, proposal: number, timeoutMs?: number): Promise<number>;
 }

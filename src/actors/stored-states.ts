@@ -16,7 +16,9 @@ const TRUSTED_MS = 1000;
  * progress, ms.
  */
 const CONTENDED_MS = 1000;
-/** A commit takes no further key once its states have this length, so that it ends well within `timeoutMs`. */
+/**
+ * No further key is added to a commit once its states have this total length, so that it ends well within `timeoutMs`.
+ */
 export const COMMIT_CHARACTERS = 4 * 1024 * 1024;
 
 export interface StoredShard {
@@ -30,7 +32,10 @@ export interface StoredShard {
   isBusy(key: string): boolean;
 }
 
-/** The states of a shard in a store. Its first call acquires the token, and so does the first after a failure. */
+/**
+ * The states of a shard in a store. The shard's first call acquires the fencing token, and so does the first call after
+ * a failure.
+ */
 export class StoredStates implements States {
   readonly #shard: StoredShard;
   #current: FencedSession | undefined;
@@ -170,7 +175,7 @@ class FencedSession implements Session {
 
   async #commitAll(): Promise<void> {
     this.#isCommitting = true;
-    // Calls that have arrived together join the first batch.
+    // Wait for the next turn of the event loop, so that calls which have arrived together join the first batch.
     await this.#shard.store.nextTurn();
     for (let batch = this.#waiting.shift(); batch; batch = this.#waiting.shift()) {
       const isLate = this.#shard.clock.now() > (batch.sendByMs ?? Number.POSITIVE_INFINITY);

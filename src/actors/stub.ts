@@ -14,7 +14,7 @@ import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
 
 /** Longer than the timeouts of a method and of a commit together, so the caller learns which of them has hung, ms. */
 const CALL_TIMEOUT_MS = 10_000;
-/** Maximum number of methods whose options are kept. */
+/** Maximum number of methods whose call options are cached. */
 const METHODS_MAX = 1024;
 
 interface Limits {
@@ -31,7 +31,10 @@ export class Stubs {
   readonly #shards: Shards;
   /** The methods, if this member is a host. */
   readonly #methods: ReadonlyMap<string, unknown> | undefined;
-  /** By method. ask() checks frozen options only once. */
+  /**
+   * The default call options of each method. They are frozen and reused, because ask() validates frozen options only
+   * once.
+   */
   readonly #defaultOptions = new BoundedMap<string, ShardCallOptions>(METHODS_MAX);
 
   constructor(shards: Shards, methods: ReadonlyMap<string, unknown> | undefined) {
@@ -51,7 +54,7 @@ export class Stubs {
 
   call(key: string, limits: Limits, method: string, args: unknown[]): Promise<unknown> {
     const shards = this.#shards;
-    // Optional parameters at the end may be passed as undefined.
+    // Drop trailing undefined arguments, which stand for omitted optional parameters.
     while (args.length > 0 && args.at(-1) === undefined) args.pop();
     let request: string;
     try {

@@ -50,17 +50,23 @@ export type ActorStub<Methods> = {
 };
 
 /**
- * `never` for a state that is certainly not JSON, and otherwise `unknown`. It marks the result of actors() and not
- * `init`, where it would reject every generic state too.
+ * `never` for a state that is certainly not JSON, and otherwise `unknown`. It is applied to the result of actors() and
+ * not to `init`, because there it would also reject every generic state.
  */
 export type IfJson<State> = [NonJsonPaths<State>] extends [never] ? unknown : never;
 
-/** As IfJson. The intersection is `never` too, and the compiler names its conflicting property in the error. */
+/**
+ * Like IfJson, but for a state that is not JSON it is an intersection that reduces to `never`, so that the compiler
+ * names its conflicting property in the error.
+ */
 export type JsonCheck<State> = [NonJsonPaths<State>] extends [never]
   ? unknown
   : Record<`${NonJsonPaths<State>} is not JSON`, true> & Record<`${NonJsonPaths<State>} is not JSON`, false>;
 
-/** It looks four levels deep, because a state may be recursive. The first test finds `any` and `never`. */
+/**
+ * The paths in a state whose types are not JSON. It looks only four levels deep, because a state may be recursive. The
+ * first condition catches `any` and `never`.
+ */
 type NonJsonPaths<T, Path extends string = 'state', Depth extends unknown[] = []> = [T] extends [
   { readonly isAnyOrNever: true },
 ]

@@ -37,7 +37,7 @@ export class Refusal {
   }
 }
 
-/** The shard has closed before the call began. The caller tries the next owner. */
+/** The refusal of a call whose shard has closed before the call began. The caller tries the next owner. */
 export const MOVED = new Refusal('ERR_SHARD_UNAVAILABLE', 'the call did not run: its shard has moved');
 
 export function describeCall(method: string, key: string): string {

@@ -73,7 +73,7 @@ export class Agent implements AgentContext {
   #socket: string | undefined;
   #leaving: Promise<void> | undefined;
   #end: () => void = () => undefined;
-  /** All seeds were tried once. */
+  /** Called when all seeds have been tried once. */
   #onSearched: () => void = () => undefined;
 
   private constructor(
@@ -215,7 +215,7 @@ export class Agent implements AgentContext {
       );
     const page = addresses.find((one) => one.startsWith('http'));
     log.info({ server: kind, reason }, page ? `dashboard: ${page}` : 'there is no dashboard, because http is "off"');
-    // A pool that refuses this agent still appears in the agent's member list.
+    // Check for a refusal: the members of a Serf pool that refuses this agent still appear in the agent's member list.
     if (log.recent('warn').some(({ code }) => code === 'HEARSAY_JOIN_REFUSED')) return;
     const others = cluster.members().length - 1;
     const found = `${others} other ${others === 1 ? 'member' : 'members'}`;
@@ -286,7 +286,10 @@ function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;
 }
 
-/** `cancel` ends only the start: the signal of a Cluster would later stop it without a leave. */
+/**
+ * Starts the cluster. `cancel` aborts only the start. It is not passed on as the Cluster's signal, because a later
+ * abort would then stop the cluster without a leave.
+ */
 async function startCluster(options: ClusterOptions, cancel = new AbortController().signal): Promise<Cluster> {
   const starting = new AbortController();
   if (cancel.aborted) starting.abort();
@@ -298,7 +301,10 @@ async function startCluster(options: ClusterOptions, cancel = new AbortControlle
   }
 }
 
-/** Two agents with the same name would look like one member that flaps between two addresses. */
+/**
+ * Throws when an agent of this name is already running. Two agents with the same name would look like one member that
+ * flaps between two addresses.
+ */
 async function refuseTwin(name: string): Promise<void> {
   if (!(await answers(socketPath(name)))) return;
   throw new HearsayError(

@@ -36,7 +36,7 @@ export interface AskOptions {
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
   readonly signal?: AbortSignal | undefined;
-  /** 0: the agent may take as long as it wants. */
+  /** How long the agent may take to begin its answer, ms; 0 = no limit. */
   readonly answerMs?: number;
 }
 

@@ -4,7 +4,10 @@ import type { Instance } from './types.ts';
 interface RunningCall {
   readonly controller: AbortController;
   readonly instance: Instance<unknown>;
-  /** When this member dies, the call is checked again. */
+  /**
+   * The member that offers the call's address. When it dies, the call is aborted unless another member offers that
+   * address.
+   */
   member: string;
 }
 
@@ -34,7 +37,7 @@ export class CallSignals {
     };
   }
 
-  /** The member was declared dead, and its instances are no longer offered. */
+  /** Called when a member was declared dead and its instances are no longer offered. */
   abort(member: string): void {
     const calls = this.#byMember.get(member) ?? [];
     this.#byMember.delete(member);

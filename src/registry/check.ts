@@ -3,7 +3,9 @@ import { formatHostPort } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 
-/** A check fails when it throws or does not end in time. Then `signal` aborts. */
+/**
+ * A health check as a function. The check fails when the function throws or times out. At the timeout, `signal` aborts.
+ */
 export type CheckFunction = (signal: AbortSignal) => unknown;
 
 /**
@@ -155,7 +157,7 @@ export class Checker {
           forget();
           resolve(problem);
         };
-        // In an async function, so that an error that is thrown at once is handled like a rejection.
+        // Wrap the call in an async function, so that a synchronous exception is handled like a rejection.
         (async () => run(late.signal))().then(
           () => finish(''),
           (error: unknown) => finish((error instanceof Error && error.message) || String(error) || 'it threw'),

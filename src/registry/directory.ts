@@ -4,13 +4,16 @@ import { InstanceList } from './instance-list.ts';
 import { decodeRecord, INSTANCES_MAX, type ServiceRecord, worse } from './record.ts';
 import type { Instance } from './types.ts';
 
-/** A member in the form of the engine. */
+/** A member, as the engine describes it. */
 export interface RegistryMember {
   readonly name: string;
   readonly address: Address;
   readonly status: Status;
   readonly stalled: boolean;
-  /** Of a dead member: the end of its process was observed, or its accuser reached a majority. */
+  /**
+   * For a dead member: true when the end of its process was observed, or when the member that declared it dead could
+   * reach a majority.
+   */
   readonly crashed?: boolean;
   readonly isConfirmed?: boolean;
   readonly meta: Uint8Array;
@@ -21,10 +24,10 @@ export interface RegistryMember {
 /** Reads the name of a zone from the metadata of a member. */
 export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
-/** A name that is a member, has records, or both. */
+/** The registry's data for one member name. The name is that of a member, or has records in the map, or both. */
 interface Owner {
   readonly name: string;
-  /** Set while it is live, or lost with its instances still offered. */
+  /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
   member: RegistryMember | undefined;
   /** Replaced instead of mutated, because an array that has grown keeps spare capacity for 16 more elements. */
   entries: readonly Entry[];
@@ -34,7 +37,7 @@ interface Entry {
   readonly owner: Owner;
   readonly key: string;
   readonly service: Service;
-  /** undefined: it was deleted. */
+  /** The record; undefined when it was deleted. */
   record: ServiceRecord | undefined;
   /** The Instance that represents this entry in the list of its service. */
   instance: Instance | undefined;
@@ -82,7 +85,7 @@ export class Directory {
     return [...this.#services.keys()].filter((name) => this.all(name).length > 0).sort();
   }
 
-  /** A member has written a record; undefined: it has deleted it. */
+  /** Applies a record that a member has written. An undefined `value` means that it has deleted the record. */
   write(name: string, key: string, value: Uint8Array | undefined): void {
     const owner = this.#owner(name);
     const before = owner.entries.find((entry) => entry.key === key);
@@ -115,13 +118,16 @@ export class Directory {
     return this.#owners.get(name)?.member !== undefined;
   }
 
-  /** The instance's member while it is offered, else another one with the same service at the same address. */
+  /**
+   * Returns the instance's own member while that member's instances are offered, or else another member with the same
+   * service at the same address.
+   */
   memberAt({ name, member, host, port }: Instance<unknown>): string | undefined {
     if (this.hasMember(member)) return member;
     return this.all(name).find((other) => other.port === port && other.host === host)?.member;
   }
 
-  /** A zone cannot be reached, or can be reached again. */
+  /** Records that a zone has become unreachable, or reachable again. */
   setZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);
     else this.#lostZones.delete(zone);
@@ -159,7 +165,7 @@ export class Directory {
     return service ? this.#instancesOf(service).all() : [];
   }
 
-  /** The names of the services that have this name in lower case. */
+  /** Returns the service names whose lower-case form is `lowerCase`. */
   spellingsOf(lowerCase: string): readonly string[] {
     if (this.#spellings === undefined) {
       this.#spellings = new Map();
@@ -210,7 +216,7 @@ export class Directory {
     if (member === undefined && entries.length === 0) this.#owners.delete(name);
   }
 
-  /** The key names the service, so a record stays in its service. */
+  /** Stores a record. Its key contains the service's name, so an update never moves a record to another service. */
   #put(owner: Owner, key: string, record: ServiceRecord, before: Entry | undefined): void {
     const entry = before ?? { owner, key, service: this.#service(record.name), record, instance: undefined };
     entry.record = record;
@@ -259,7 +265,10 @@ export class Directory {
 
 const LISTS_MAX = 100;
 
-/** The records of a crashed process stay in the map until its successor opens the map, or for two minutes. */
+/**
+ * True for a record that an earlier process of this member has written. The records of a crashed process stay in the
+ * map until its successor opens the map, or for two minutes.
+ */
 function isOfOtherBoot({ bootMs }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
   return bootMs !== undefined && startedMs !== 0 && bootMs !== startedMs;
 }

@@ -1,6 +1,9 @@
 import type { RegistryPort } from './port.ts';
 
-/** Round trips between machines change slowly, and reading them needs a message to the engine's thread. */
+/**
+ * How often the distances are refreshed, ms. Round trips between machines change slowly, and reading them needs a
+ * message to the engine's thread.
+ */
 const REFRESH_MS = 10_000;
 
 /** The distance of a member in ms: 0 for this one, and a very large number when it is unknown. */
@@ -20,7 +23,7 @@ export class Distances {
     this.#reader = readerOf(host.node, new Map());
   }
 
-  /** The same function until the distances are updated. */
+  /** Returns a function that gives a member's distance. It is the same function until the distances are updated. */
   reader(): Distance {
     const { node, clock } = this.#host;
     const nowMs = clock.now();

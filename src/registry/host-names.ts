@@ -23,7 +23,7 @@ export class HostNames {
   pick(hostname: string): { readonly call: Call<unknown>; readonly upstream: Upstream<unknown> } {
     const upstream = this.#upstreams.get(hostname) ?? this.#upstreamOf(hostname);
     const call = upstream.pick();
-    // Stored only now, so that names of services that do not exist take no memory.
+    // Cache the upstream only after a successful pick, so that names of services that do not exist take no memory.
     this.#upstreams.set(hostname, upstream);
     return { call, upstream };
   }

@@ -9,12 +9,14 @@ export class InstanceList {
   /** How many instances are draining at each address. */
   readonly #drainingAt = new Map<string, number>();
 
-  /** Whatever their status. A new array. */
+  /** Returns a new array of all instances, whatever their status. */
   all(): Instance[] {
     return this.#all.slice();
   }
 
-  /** The instances that accept calls, each address from one member only. A new array. */
+  /**
+   * Returns a new array of the instances that accept calls. An address that several members offer appears only once.
+   */
   offered(): Instance[] {
     const accepting = this.#accepting === this.#all.length ? this.all() : this.#all.filter(accepts);
     return this.#atAddress.size === accepting.length ? accepting : withoutDoubles(accepting);
@@ -81,8 +83,8 @@ function placeOf(sorted: readonly Instance[], id: string): number {
 }
 
 /**
- * Two members can have the same address when a process has restarted under another name, and the old member
- * is not yet declared dead. Then the member that registered last counts.
+ * Removes instances with a duplicate address. Two members can have the same address when a process has restarted under
+ * another name, and the old member is not yet declared dead. The instance that was registered last is kept.
  */
 function withoutDoubles(sorted: readonly Instance[]): Instance[] {
   const addresses = sorted.map(addressOf);

@@ -3,9 +3,12 @@ import type { Clock } from '../util/clock.ts';
 /** Number of members that are pinged first, and the total number when one of the first pings is late. */
 const FIRST_PINGS = 3;
 const PINGS = 16;
-/** A ping is late after this time, ms. That is before the fastest dead declaration. */
+/** A ping is late after this time, ms. That is sooner than any member can be declared dead. */
 const LATE_MS = 25;
-/** Shortest pause between two checks, ms. Every member hears of every suspicion. */
+/**
+ * Shortest pause between two checks, ms. A limit is needed because each suspicion in the cluster triggers a check on
+ * every member.
+ */
 const PAUSE_MS = 250;
 
 export interface IsolationPort {

@@ -13,7 +13,9 @@ export interface MassLossOptions {
   readonly keepMs?: number | undefined;
 }
 
-/** Smaller clusters can lose half of their members for ordinary reasons. */
+/**
+ * The minimum cluster size for this protection. Smaller clusters can lose half of their members for ordinary reasons.
+ */
 const MEMBERS_MIN = 10;
 /** Minimum number of lost members that do not run the failed service. */
 const OTHERS_MIN = 3;
@@ -35,7 +37,7 @@ export interface MassLossPort {
   keep(member: RegistryMember): void;
   /** The instances of this member leave the rotation. */
   drop(member: string): void;
-  /** The protection begins, because this many members are lost or do not answer. */
+  /** Called when the protection begins. `count` is the number of members that are lost or do not answer. */
   began(count: number, keepMs: number): void;
 }
 
@@ -48,7 +50,7 @@ export class MassLossGuard {
   readonly #options: Resolved<MassLossOptions>;
   readonly #port: MassLossPort;
   readonly #check: IsolationCheck;
-  /** Without this node. */
+  /** The names of the live members, without this node. */
   readonly #live = new Set<string>();
   readonly #lost = new Map<string, Loss>();
   /** The lost members whose instances are still offered. */
@@ -161,7 +163,10 @@ export class MassLossGuard {
     this.#port.began(count, keepMs);
   }
 
-  /** Ends the protection when so many members are back that the remaining ones must really be gone. */
+  /**
+   * Ends the protection once enough members are back to show that our network works, so that the others must really be
+   * gone.
+   */
   #endIfOver(): void {
     if (this.#cancelEnd && !this.#isCutOff && !this.#isMany(this.#lost.size, this.#live.size)) this.#end();
   }
@@ -191,7 +196,7 @@ export class MassLossGuard {
     const remoteMembers = this.#port.remoteMembers();
     const near = [...this.#live].filter((name) => !remoteMembers.has(name));
     const length = Math.min(count, near.length);
-    // Each node starts elsewhere, so that not all ping the same members.
+    // Each node starts at a different offset, so that they do not all ping the same members.
     const start = Math.floor(this.#port.clock.now());
     return Array.from(
       { length },

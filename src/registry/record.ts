@@ -9,13 +9,13 @@ export const RECORD_BYTES_MAX = 1024;
 export const KEY_BYTES_MAX = 256;
 /** Maximum number of instances that one member may register. Others ignore further ones. */
 export const INSTANCES_MAX = 1000;
-/** The most that an SRV record can carry. */
+/** The maximum weight of an instance, which is the most that an SRV record can carry. */
 export const WEIGHT_MAX = 65_535;
 
 /** From best to worst. A record contains the position in this list. */
 export const STATUSES: readonly ServiceStatus[] = ['passing', 'warning', 'critical', 'draining'];
 
-/** Allowed in a host name (`web.service.hearsay`), and so in DNS. */
+/** Matches the service names that are valid in a host name (`web.service.hearsay`), and so in DNS. */
 const HOST_NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 /** Services that an agent announces for other programs may have any name that Consul allows. */
 const NAME = /^\P{Cc}{1,255}$/u;
@@ -89,7 +89,8 @@ export function encodeRecord({ host, status, tags, meta, weight, since, bootMs }
   };
   const text = JSON.stringify(fields);
   const { length } = bytesOf(text);
-  // The difference is shorter than the absolute time. It is omitted from a record that would become too large.
+  // Store the boot time as a difference from `since`, which is shorter than the absolute time. It is omitted if the
+  // record would become too large.
   const tied = JSON.stringify({ ...fields, l: bootMs ? since - bootMs : undefined });
   if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
   const [tagBytes, metaBytes] = [fields.t, fields.m].map((field) => bytesOf(JSON.stringify(field) ?? '').length);

@@ -26,9 +26,9 @@ import type { Meta, ServiceStatus } from './types.ts';
  * (docs/services.md).
  */
 const SPREAD_MS = 2000;
-/** Added for a shared port, ms. Meanwhile idle connections reach the keep-alive timeout of node:http. */
+/** Extra drain time for a shared port, ms. During it, idle connections reach the keep-alive timeout of node:http. */
 const KEEP_ALIVE_MS = 5000;
-/** An explanation must fit into one packet. */
+/** Maximum length of an instance's problem text, because the answer to explain() must fit into one packet. */
 const PROBLEM_CHARACTERS = 300;
 const ID = /^\P{Cc}{1,255}$/u;
 
@@ -82,11 +82,11 @@ export class Registration implements AsyncDisposable {
   readonly #registrar: Registrar;
   readonly #checker: Checker | undefined;
   #record: ServiceRecord;
-  /** The status from set(). The result of the check is added to it. */
+  /** The status that the program gave to set(). It is combined with the result of the check. */
   #said: ServiceStatus = 'passing';
   #reason = '';
   #isChecked = true;
-  /** An operator has drained it. */
+  /** True while an operator has drained the instance. */
   #isHeld = false;
   #isPublished = false;
   #isClosed = false;
@@ -249,7 +249,7 @@ function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number,
   if (!isIntegerWithin(weight, 1, WEIGHT_MAX))
     problems.push(`weight: expected a whole number from 1 to ${WEIGHT_MAX}, got ${String(weight)}`);
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', problems.join('; '));
-  // Copies, because the record is encoded again at each change of its status.
+  // Copy the tags and metadata, because the record is encoded again at each change of its status.
   return { ...record, tags: [...tags], meta: JSON.parse(JSON.stringify(meta)), status: 'passing', since };
 }
 

@@ -263,8 +263,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
-   * A `lookup` for the DNS interceptor of undici. The instances take turns, but it does not learn of failed
-   * calls. Prefer fetch().
+   * A `lookup` for the DNS interceptor of undici. It picks instances round-robin, and does not learn of failed calls.
+   * Prefer fetch().
    */
   readonly lookup: Lookup;
 
@@ -342,7 +342,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     return [...all].sort((a, b) => to(a.member) - to(b.member));
   }
 
-  /** Informs everybody who waits, once for all changes of this moment. */
+  /** Wakes everybody who waits for this service, once for all changes that happen together. */
   #touched(name: string): void {
     for (const follower of this.#followers) follower(name);
     if (!this.#waiting.has(name)) return;

@@ -24,9 +24,9 @@ const NEAR_MS = 0.5;
 /** Options of `registry.upstream()`. */
 export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
   /**
-   * 'round-robin': the instances take turns. 'two-choices': draws two and uses the one with fewer running
-   * calls of this process. This is better when calls take different times, and needs pick(), whose calls
-   * report their end. 'nearest': the nearest instances take turns, so calls stay in one data centre. All
+   * The load-balancing policy. 'round-robin': the instances take turns. 'two-choices': draws two instances and uses the
+   * one with fewer running calls of this process. This is better when calls take different times, and needs pick(),
+   * whose calls report their end. 'nearest': the nearest instances take turns, so calls stay in one data centre. All
    * respect weights. Default 'round-robin'.
    */
   readonly pick?: (typeof PICKS)[number] | undefined;
@@ -92,7 +92,7 @@ export class Upstream<M = Meta> {
   readonly #ejected = new Map<string, number>();
   /** Number of running calls, by instance. */
   readonly #calls = new Map<string, number>();
-  /** The result of #candidates(), and what it was chosen from. An ejection and its end discard it. */
+  /** The cached result of #candidates(), with its inputs. It is discarded when an ejection begins or ends. */
   #chosen:
     | {
         readonly from: readonly Instance<M>[];
@@ -128,7 +128,8 @@ export class Upstream<M = Meta> {
     this.#distances = distances;
     this.#instances = instances;
     this.#signals = signals;
-    // With this seed, callers start with different instances, and a simulation stays deterministic.
+    // Seeding from the names makes different callers start with different instances, and keeps a simulation
+    // deterministic.
     this.#prng = new Prng(hashOf(`${host.node}/${name}`));
     this.#turns = new WeightedTurns(this.#prng);
     this.#retries = new WeightedTurns(this.#prng);
@@ -163,7 +164,8 @@ export class Upstream<M = Meta> {
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     const signals = this.#signals;
     let isOver = false;
-    // Made at first use, so that a caller that never reports the end of a call leaves nothing behind.
+    // The abort signal is created at its first use, so that a caller that never reports the end of a call leaks
+    // nothing.
     let watch: ReturnType<CallSignals['open']> | undefined;
     const finish = (): void => {
       if (isOver) return;
@@ -213,7 +215,7 @@ export class Upstream<M = Meta> {
     return turns.next(this.#pick === 'nearest' ? this.#near(all) : all);
   }
 
-  /** The same array until something changes. */
+  /** The instances to choose from. It is the same array until something changes. */
   #candidates(): readonly Instance<M>[] {
     const nowMs = this.#host.clock.now();
     for (const [id, untilMs] of this.#ejected) {

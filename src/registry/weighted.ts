@@ -7,7 +7,7 @@ interface Weighted {
 
 interface Turn<T> {
   readonly item: T;
-  /** When its next turn is due. One round of all weights takes the time 1. */
+  /** The virtual time at which this item is next picked. One full round of all items takes one unit of that time. */
   due: number;
 }
 

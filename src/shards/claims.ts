@@ -98,7 +98,7 @@ export class Claims {
     const isDecided = this.#claiming.size === 0 || (await this.#claim(view));
     this.#claiming.clear();
     this.#isRunning = false;
-    // A silent host may still turn out to have crashed.
+    // Retry soon while a takeover is pending, because the silent host may still turn out to have crashed.
     const isWaiting = takeover.untilMs > 0;
     const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs / 2 + prng.below(backoffMs));
     this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, backoffMs };

@@ -74,7 +74,8 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // A delayed request distorts the engine's estimate of our clock, and each new request lets it correct that.
+    // When a lease is overdue, force a new request to the engine. A delayed request distorts the engine's estimate of
+    // our clock, and each new request lets it correct that estimate.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

@@ -1,12 +1,12 @@
 import type { View } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
 
-/** Maximum number of concurrent comparisons of the map of hosts. */
+/** Maximum number of members with which the map of hosts is compared at the same time. */
 const COMPARISONS_MAX = 32;
 
 /**
- * Makes sure that a first claim overlooks no host. A sample of members is not enough, because all of them may
- * be newcomers. All names share one instance.
+ * Makes sure that a host's first claim overlooks no other host, by comparing the map of hosts with every member. A
+ * sample of members is not enough, because all of them may be newcomers. All sets of shards share one instance.
  */
 export class Discovery {
   readonly #port: ShardsPort;

@@ -13,7 +13,10 @@ export class Drain {
   end!: () => void;
   readonly #context: Context;
   readonly #onOverdue: () => void;
-  /** The number of checks since the last progress. It is not a time, so that a pause of this process does not count. */
+  /**
+   * The number of checks since the last progress. Checks are counted instead of time, so that a pause of this process
+   * does not count as a stall.
+   */
   #idleChecks = 0;
   #cancelCheck: (() => void) | undefined;
 

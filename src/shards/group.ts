@@ -5,7 +5,7 @@ import type { ShardsPort } from './port.ts';
 import { type HostSettings, ShardHost, type SharedByHosts } from './shard-host.ts';
 import type { ShardStats } from './types.ts';
 
-/** One member's roles for one name of shards: always a caller, and possibly a host. */
+/** The roles of this member for one named set of shards. It is always a caller, and possibly a host. */
 export class Group {
   readonly context: Context;
   readonly caller: Caller;

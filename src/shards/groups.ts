@@ -14,7 +14,7 @@ import type { ShardsStatus } from './types.ts';
 export const NAME_PATTERN = /^[\w.:/-]{1,128}$/;
 /** Maximum number of names that one member opens. */
 export const SHARD_NAMES_MAX = 1024;
-/** How long an overview waits for the first comparison, ms. */
+/** How long an overview waits for the first synchronization of the map of hosts, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
 /**
@@ -30,7 +30,10 @@ export class Groups {
   readonly all = new Map<string, Group>();
   readonly #port: ShardsPort;
   readonly #shared: SharedByHosts;
-  /** Names that only overviews have asked for. They remember hosts whose records the map has dropped. */
+  /**
+   * The groups that were created only for an overview. They are kept because they remember hosts whose records the map
+   * has dropped.
+   */
   readonly #observed = new Map<string, Group>();
   #sync: Promise<unknown> | undefined;
 

@@ -1,8 +1,11 @@
-/** The minimum, initial and maximum number of concurrent handoffs of one host. Other shards keep serving. */
+/**
+ * The minimum, initial and maximum number of concurrent handoffs of one host. Shards that wait for their handoff keep
+ * serving.
+ */
 const HANDOFFS_MIN = 4;
 const HANDOFFS_FIRST = 8;
 export const HANDOFFS_MAX = 64;
-/** The window does not grow beyond this much state, bytes. */
+/** The window of concurrent handoffs stops growing when their states have this total size, bytes. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
 /** A handoff counts as congested when it takes this long, ms, and also this much longer than the fastest one. */
 const CONGESTED_MS = 2500;

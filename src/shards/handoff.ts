@@ -13,7 +13,10 @@ const REFUSALS_MS = 3000;
 const STAY_MAX_MS = 60_000;
 /** A handoff that has waited this long for running calls frees its slot for another, ms. */
 const SLOW_CALLS_MS = 250;
-/** A drain gives up an offer after this much silence, ms, plus the time for its bytes on a slow link. */
+/**
+ * A drain gives up an offer when the receiver has been silent for this long, ms, plus the time that the offer's bytes
+ * take on a slow link.
+ */
 const SILENCE_MS = 5000;
 const SLOW_BYTES_PER_MS = 1000;
 
@@ -158,7 +161,8 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
-      // The rival may be offering its own copy to this host, and that offer is refused while our copy is busy.
+      // Stop retrying: the other host may be offering its own copy to us, and we refuse that offer while our copy is
+      // busy.
       else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
@@ -179,7 +183,7 @@ export class Handoffs {
     this.#copies.keep(copy, mustLeave ? RETRY_MS : Math.min(STAY_MAX_MS, RETRY_MS * 2 ** copy.stays++));
   }
 
-  /** Returns false when the shard stays here. */
+  /** Checks that the copy's state is small enough for a handoff. Returns false when the shard has to stay here. */
   #checkSize(copy: Copy): boolean {
     const context = this.#context;
     const length = copy.state?.length ?? 0;
@@ -195,8 +199,8 @@ export class Handoffs {
   }
 
   /**
-   * An offer that may have arrived is repeated until that process replies. Resolves with undefined when it is
-   * given up without a reply, because then only a claim can tell who has the shard.
+   * Offers a copy. An offer that may have arrived is repeated until the receiving process replies. Resolves with
+   * undefined when it is given up without a reply, because then only a claim can tell who has the shard.
    */
   async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;

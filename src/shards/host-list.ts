@@ -16,7 +16,7 @@ export interface Departure {
   readonly hasEnded: boolean;
 }
 
-/** The records that a member has heard for one name. */
+/** The host records that this member has received for one named set of shards. */
 export class HostList {
   onChange: (() => void) | undefined;
   readonly #name: string;
@@ -40,7 +40,7 @@ export class HostList {
     return this.#changedMs;
   }
 
-  /** The same object until the hosts change. */
+  /** The current view. It is the same object until the hosts change. */
   get view(): View {
     if (this.#isStale) this.#refresh();
     return this.#view;
@@ -53,13 +53,14 @@ export class HostList {
     return [...this.#departures.values()].filter(({ atMs }) => atMs >= sinceMs);
   }
 
-  /** The latest loss of each host. A new process of that name does not erase it. */
+  /** The latest loss of state of each host. It is kept even when a new process takes the host's name. */
   get losses(): HostLosses[] {
     return [...this.#losses.values()];
   }
 
   /**
-   * With `isFirstHand`, the record comes directly from the running process, so it wins even if that clock went back.
+   * Stores a host's record if it is newer. With `isFirstHand`, the record comes directly from the running process, so
+   * it wins even if that machine's clock went back.
    */
   learn(member: string, record: HostRecord, isFirstHand: boolean): void {
     const known = this.#records.get(member);
@@ -67,7 +68,8 @@ export class HostList {
     if (!known && record.stage === STAGE.caller) return;
     if (known?.life === record.life) {
       const order = record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0);
-      // An earlier release passes records on without the fields that it does not know.
+      // Of two equally new records, prefer the one with more fields: an earlier release drops the fields that it does
+      // not know when it passes a record on.
       if ((order || Object.keys(record).length - Object.keys(known).length) <= 0) return;
     } else if (known && !isFirstHand) {
       const bootId = this.#port.member(member)?.bootId;
@@ -120,7 +122,7 @@ export class HostList {
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
     const view = new View(living);
-    // The digest covers only the fields that all releases know.
+    // Compare the fields too, because the digest covers only those that all releases know.
     const differs = (host: Host, i: number): boolean =>
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
@@ -138,7 +140,7 @@ export class HostList {
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
     this.#departures.set(name, { ...known, host, hasEnded });
-    // A record stays as long as the map keeps it, because the map does not report it again.
+    // Never forget a record that the map still has, because the map would not report it again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
     if (isOld && !port.map.read(name, this.#name))
       for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);

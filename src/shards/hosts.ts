@@ -7,15 +7,15 @@ export const SHARD_COUNT_MAX = 16_384;
 /** The `count` of a singleton. */
 export const SINGLETON = 0;
 
-/** A process only moves forward through these, so the higher stage is the newer record. */
+/** The stages of a process. It only moves forward through them, so a record with a higher stage is newer. */
 export const STAGE = { caller: 0, host: 1, draining: 2 } as const;
 
-/** The version of the protocol of shards. Records of version 1 have none. */
+/** The version of the protocol of shards. A record of version 1 has no `version` field. */
 export const VERSION = 2;
 
 /** What a process says about itself, in the map and in each control message. */
 export interface HostRecord {
-  /** The process's boot id, under its name on the wire. */
+  /** The process's boot id. `life` is the field's name on the wire. */
   readonly life: number;
   readonly stage: number;
   /** When it became a host, ms since 1970. */
@@ -24,9 +24,12 @@ export interface HostRecord {
   readonly version?: number;
   /** Incremented with each new record of this process. */
   readonly revision?: number;
-  /** Not 0 while it leaves the shards to others (see Standby). */
+  /** Nonzero while the host is on standby and leaves the shards to other hosts (see Standby). */
   readonly warmUpMs?: number;
-  /** When the host gave up a singleton that kept failing. It then queues as if it had become a host at that time. */
+  /**
+   * When the host gave up a singleton that kept failing. From then on, it is ranked for the singleton as if it had
+   * become a host at that time.
+   */
   readonly failedAt?: number;
   /** Number of states that the host has discarded, and the time of the latest loss. */
   readonly lost?: number;
@@ -71,12 +74,12 @@ export function isCounter(value: unknown): value is number {
   return isIntegerWithin(value, 0, Number.MAX_SAFE_INTEGER);
 }
 
-/** The place of a host in the queue for a singleton. */
+/** The time by which a host is ranked for a singleton. The earliest host gets it. */
 export function queuedAt({ since, failedAt = 0 }: HostRecord): number {
   return Math.max(since, failedAt);
 }
 
-/** This mapping is part of the protocol. */
+/** Hashes a key to its shard. This mapping is part of the protocol. */
 export function shardOfKey(key: string, count: number): number {
   return count === SINGLETON ? 0 : hashOf(key) % count;
 }
@@ -87,12 +90,14 @@ export class View {
   readonly all: readonly Host[];
   /** The hosts whose `count` and storage match those of the oldest host. The others take no part. */
   readonly hosts: readonly Host[];
-  /** undefined without hosts. */
+  /** The number of shards; undefined without hosts. */
   readonly count: number | undefined;
   readonly storage: number | undefined;
-  /** Equal at members that see the same hosts in the same stages. */
+  /** A hash of the view, which is equal at members that see the same hosts in the same stages. */
   readonly digest: number;
-  /** Hosts that are no targets, because of `minUptimeMs` or their store. */
+  /**
+   * The hosts that are on standby because of `minUptimeMs` or a failing store, and so are not the target of any shard.
+   */
   readonly warming: readonly Host[];
   readonly #byName: ReadonlyMap<string, Host>;
   readonly #takers: readonly Host[];
@@ -104,7 +109,8 @@ export class View {
     this.count = this.all[0]?.count;
     this.storage = agreedStorage(this.all.filter(({ count, excluded }) => count === this.count && !excluded));
     this.hosts = this.all.filter((host) => this.matches(host));
-    // All hosts must choose the same targets, and version 1 knows neither `warmUpMs` nor `failedAt`.
+    // Use `warmUpMs` and `failedAt` only if no host has version 1, which ignores them. All hosts must choose the same
+    // targets.
     const isCurrent = this.all.every(({ version }) => version);
     const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
     if (isCurrent) staying.sort((a, b) => queuedAt(a) - queuedAt(b));
@@ -127,7 +133,7 @@ export class View {
     return this.#takers.length > 0;
   }
 
-  /** False for a host that takes no part. */
+  /** False for a host that takes no part, because its `count` or storage differs or it is excluded. */
   matches({ count, storage, excluded }: HostRecord): boolean {
     return count === this.count && !excluded && isSameStorage(storage, this.storage);
   }

@@ -29,7 +29,7 @@ export class Interceptors {
     let result: Promise<T> | undefined;
     await first.intercept(call, () => {
       result ??= this.around(call, last, rest);
-      // The interceptor may do other work before it awaits this.
+      // Avoid an unhandled rejection: the interceptor may do other work before it awaits this promise.
       result.catch(() => undefined);
       return result;
     });

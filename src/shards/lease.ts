@@ -26,7 +26,7 @@ export class Lease implements Holder {
   #tickedMs: number;
   #wasValid = false;
   #isHeld = false;
-  /** The last result of quorums(), and what it was made from. */
+  /** The cached result of quorums(), and the inputs from which it was computed. */
   #known: { readonly view: unknown; readonly away: string; readonly quorums: readonly Quorum[] } | undefined;
 
   constructor(context: Context, contacts: Contacts, quorum: number, onTick: () => void) {
@@ -44,7 +44,7 @@ export class Lease implements Holder {
     return nowMs < this.#untilMs;
   }
 
-  /** The host must close its shards. */
+  /** True when the lease is lost, so that the host must close its shards. */
   get isLost(): boolean {
     if (this.isValid) return false;
     const nowMs = this.#context.clock.now();

@@ -1,4 +1,4 @@
-/** A claim begins a generation, and each handoff counts one move. */
+/** The version of a copy. Each claim begins a new generation, and each handoff adds one move. */
 export type Epoch = readonly [generation: number, moves: number];
 
 /** Maximum number of generations that a lineage remembers. A copy that is further behind counts as a conflict. */
@@ -23,7 +23,10 @@ export function compareEpochs(a: Epoch, b: Epoch): number {
   return a[0] - b[0] || a[1] - b[1];
 }
 
-/** A host of version 1 sends no lineage, so its copy may have answered. */
+/**
+ * The lineage to assume for a copy from a host of version 1. Such a host sends none, so its copy counts as having
+ * answered.
+ */
 export function assumedLineage(epoch: Epoch): Lineage {
   return { origin: epoch[0], answered: [epoch] };
 }
@@ -44,7 +47,8 @@ export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOw
   const isOwnComplete = contains(own.lineage, offered.lineage);
   if (isOwnComplete !== contains(offered.lineage, own.lineage)) return { keepsOwn: isOwnComplete, isConflict: false };
   const isConflict = !isOwnComplete;
-  // A copy whose lease has run out was replaced by a quorum, whose answers must not be undone.
+  // With leases, a copy in doubt loses a conflict: its lease ran out and a quorum replaced it, and the quorum's answers
+  // must not be undone.
   const isReplaced = isConflict && hasLease && (own.isDoubt || offered.isDoubt);
   const order =
     (isReplaced ? 0 : offered.lineage.origin - own.lineage.origin) ||

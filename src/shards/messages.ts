@@ -29,7 +29,7 @@ export const KEY_LENGTH_MAX = 1024;
 /** Maximum number of bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
 export const PROBLEM_CHARACTERS = 200;
-/** Twice the size of the findings in a survey of all shards, bytes. */
+/** Maximum size of a control message's JSON, bytes. It is twice the size of the findings in a survey of all shards. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -66,16 +66,16 @@ export interface Offer {
   /** The highest generation that the sender has seen. */
   readonly generation?: number;
   readonly hasState: boolean;
-  /** The copy is in doubt and stays so. */
+  /** True when the copy is in doubt, and stays in doubt at the receiver. */
   readonly isDoubt: boolean;
 }
 
 export interface StatusRequest {
   readonly what: 'status';
   readonly digest: number;
-  /** The reply lists no copies. */
+  /** True when the reply should list no copies. */
   readonly isBrief?: boolean;
-  /** The request precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
+  /** True when the request precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
   readonly isPing?: boolean;
 }
 
@@ -87,15 +87,18 @@ export interface Finding {
   /** Counts how often the host has gained or lost a copy of the shard. */
   readonly version: number;
   readonly isClaiming: boolean;
-  /** A silent host may have the shard, and `takeoverMs` has not elapsed. */
+  /** True when a silent host may have the shard, and `takeoverMs` has not elapsed. */
   readonly isAwaited?: boolean;
   readonly copy?: { readonly phase: ShardPhase; readonly epoch: Epoch };
 }
 
 export interface SurveyReply {
-  /** The replying host has verified that it knows all hosts, or another host that has verified this has told it so. */
+  /**
+   * True when the replying host is sure to know all hosts. It has either verified that itself, or heard it from a host
+   * that has.
+   */
   readonly isReady: boolean;
-  /** Its list of hosts has not changed for as long as a claim requires. */
+  /** True when the replying host's list of hosts has been unchanged for as long as a claim requires. */
   readonly isStable: boolean;
   readonly generation: number;
   /** Empty when the survey's digest equals that of the replying host. */
@@ -115,7 +118,10 @@ export interface OfferReply {
 export interface StatusReply {
   readonly digest: number;
   readonly hasQuorum: boolean;
-  /** Also false while the host checks whether it was declared dead. */
+  /**
+   * Whether the host serves its shards. It is false, among other cases, while the host checks whether it was declared
+   * dead.
+   */
   readonly isServing?: boolean;
   readonly isFailing?: boolean;
   /** The replying host suspects another host. Calls to the suspect would fail if it were declared dead. */
@@ -139,7 +145,10 @@ const SLAB_BYTES = 8192;
 let slab = new ArrayBuffer(0);
 let slabEnd = 0;
 
-/** Memory for a message that no program sees. Short ones share a buffer, which saves garbage collection. */
+/**
+ * Allocates memory for a message that is never passed to a program. Short messages share a buffer, which saves garbage
+ * collection.
+ */
 function allocate(length: number): Uint8Array {
   if (length > SLAB_BYTES / 8) return new Uint8Array(length);
   if (slabEnd + length > slab.byteLength) {
@@ -152,7 +161,7 @@ function allocate(length: number): Uint8Array {
 
 const encoder = new TextEncoder();
 
-/** bytesOf() for a text that is copied into a message at once. */
+/** Like bytesOf(), for a text that is copied into a message at once, so that its bytes may live in a shared buffer. */
 export function temporaryBytesOf(text: string): Uint8Array {
   // UTF-8 takes at most three bytes for each unit of a string.
   if (3 * text.length > SLAB_BYTES / 8) return bytesOf(text);
@@ -186,8 +195,8 @@ export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uin
 }
 
 /**
- * The same call for a host of version 2. Without a priority and headers it is changed in place, because most
- * calls have neither; asVersion1() undoes that.
+ * Converts an encoded call to the format of version 2. A call with neither a priority nor headers, which is the usual
+ * case, is changed in place; asVersion1() undoes that.
  */
 export function asVersion2(
   call: Uint8Array,
@@ -249,7 +258,7 @@ export function parseCall(request: Uint8Array, asText = false): ParsedCall | und
   return { key, data, headers, priority, acceptsThrown };
 }
 
-/** Consecutive calls often have the same headers. */
+/** The most recently parsed headers. Consecutive calls often have the same ones. */
 let lastHeaders = { json: bytesOf('{}'), headers: NO_HEADERS };
 
 function parseHeaders(json: Uint8Array): CallHeaders | undefined {

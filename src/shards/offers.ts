@@ -88,7 +88,8 @@ export class Offers {
     const { id, epoch, lineage, isSuspended } = own;
     const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
     const { keepsOwn } = choice;
-    // Without `merge`, reporting each shard that nobody has called would only be noise.
+    // Without `merge`, shards drop an original that nobody has called without a report, because such reports would only
+    // be noise.
     const savesOriginal =
       (copies.canMerge || this.#context.record.count === SINGLETON) &&
       (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));

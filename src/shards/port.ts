@@ -14,7 +14,7 @@ export interface LivingMember {
 
 /** The replicated map in which each host keeps one record per name. */
 export interface HostMap {
-  /** The living members that may have the map. */
+  /** The living members that may have opened the map. */
   peers(): readonly string[];
   /** Resolves with true when this node has all records of that member. */
   compare(member: string): Promise<boolean>;

@@ -3,19 +3,22 @@ import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
 import type { Epoch } from './lineage.ts';
 
-/** Calls wait this long for a confirmation, ms. */
+/** How long calls are held while the host checks whether it has missed a claim, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
 /** The low digits of a generation identify its claimant, so the sides of a partition use different generations. */
 const GENERATION_STEP = 65_536;
-/** The high digits are a hybrid logical clock with this resolution, ms. It orders hosts that never met. */
+/**
+ * The high digits of a generation are a hybrid logical clock with this resolution, ms. It orders the generations of
+ * hosts that have never met.
+ */
 const GENERATION_MS = 100;
 
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Grows with each claim and each handoff. The claimant's digits are halved to leave room for the moves, which
- * keeps the token a safe integer.
+ * Derives a fencing token from an epoch. The token grows with each claim and each handoff. The claimant's digits are
+ * halved to leave room for the moves, which keeps the token a safe integer.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
@@ -47,17 +50,17 @@ export class Presence {
     lease.onLapse = (renewedMs) => this.#onLapse(renewedMs);
   }
 
-  /** The host may answer calls and take shards. */
+  /** True when the host may answer calls and take shards. */
   get isConfirmed(): boolean {
     return this.#lease.isValid && this.#isConfirmed;
   }
 
-  /** It is not decided yet whether the open copies stay open. */
+  /** True while calls are held, because it is not decided yet whether the open copies stay open. */
   get isHolding(): boolean {
     return !this.isConfirmed && this.#hold !== undefined;
   }
 
-  /** Call it only while `isHolding` is true. */
+  /** Calls `run` once it is decided whether the open copies stay open. Use it only while `isHolding` is true. */
   whenDecided(run: () => void): void {
     this.#hold?.waiting.push(run);
   }
@@ -68,7 +71,7 @@ export class Presence {
     else this.generation = Math.max(this.generation, generation);
   }
 
-  /** A claim that has surveyed this host uses this generation. */
+  /** Records the generation of a claim that has surveyed this host. */
   observe(generation: number): void {
     this.generation = Math.max(this.generation, generation);
     this.#observed = Math.max(this.#observed, generation);

@@ -9,7 +9,9 @@ const STUCK_MS = 2000;
 /** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
 const PING_MS = 50;
 const STUCK_PING_MS = 500;
-/** A receiver whose `gain` fails is tried with one shard, after a pause that doubles in this range, ms. */
+/**
+ * When a receiver's `gain` fails, it is tried again with a single shard, after a pause that doubles in this range, ms.
+ */
 const TRIAL_MIN_MS = 2000;
 const TRIAL_MAX_MS = 300_000;
 
@@ -79,7 +81,8 @@ export class Receiver {
       const reply = await context.statusOf(this.host.name, 'ping');
       if (reply) this.repliedMs = clock.now();
       const isStuck = clock.now() - beganMs >= STUCK_MS;
-      // While a partition heals, a host that only the receiver knows yet may be the real target.
+      // Hold back if the receiver knows a host that we do not know yet. While a partition heals, that host may be the
+      // real target.
       const isBehind = !isStuck && reply?.hosts.some(({ name }) => !hosts.view.host(name));
       if (reply && !isBehind && !reply.isProbing && (reply.isServing ?? reply.hasQuorum)) {
         this.#readyMs = this.repliedMs;

@@ -84,8 +84,8 @@ export class ShardHost {
         this.#changed.add(id);
         this.#wake();
       },
-      // Without a quorum, even a short block lets the lease lapse. A job is ended only if it may already have a
-      // successor.
+      // Without a quorum, even a short block lets the lease lapse. So a lapse alone does not end a job: it is ended
+      // only if it may already have a successor.
       mayBeReplaced: () =>
         !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
@@ -129,13 +129,13 @@ export class ShardHost {
     return this.#context.hosts.view.hosts.length >= this.quorum && !this.isMismatched && !this.#lease.isLost;
   }
 
-  /** No other host could take its shards. */
+  /** True when no other host could take this host's shards. */
   get isLast(): boolean {
     const { hosts, port } = this.#context;
     return !hosts.view.hosts.some(({ name, stage }) => name !== port.node && stage === STAGE.host);
   }
 
-  /** This host waits for its `minUptimeMs` or its store, while other hosts have the shards. */
+  /** True while this host waits for its `minUptimeMs` or its store, while other hosts have the shards. */
   get isWarming(): boolean {
     const { hosts, port } = this.#context;
     return hosts.view.warming.some(({ name }) => name === port.node);
@@ -145,7 +145,10 @@ export class ShardHost {
     return this.hasQuorum && this.#presence.isConfirmed;
   }
 
-  /** A host whose clock is behind must not appear older than the hosts that it knows. */
+  /**
+   * The time that puts this host last in the order of hosts. A host whose clock is behind must not appear older than
+   * the hosts that it knows.
+   */
   get #endOfQueue(): number {
     const { clock, hosts } = this.#context;
     return Math.max(clock.wallMs(), ...hosts.view.all.map((host) => queuedAt(host) + 1));
@@ -201,14 +204,20 @@ export class ShardHost {
     };
   }
 
-  /** A host of an earlier release does not announce its storage. Its offers carry a state only if it has no store. */
+  /**
+   * Infers the storage of a host of an earlier release, which does not announce it. That host's offers carry a state
+   * only if it has no store.
+   */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
     if (!sender.storage && !isDoubt && sender.since < record.since)
       this.#excludeUnless(hasState ? STORAGE.memory : STORAGE.store);
   }
 
-  /** The exclusion is permanent. Otherwise this host would become the oldest after a rolling restart of the others. */
+  /**
+   * Excludes this host unless its storage matches the agreed one. The exclusion is permanent, because otherwise this
+   * host would become the oldest after a rolling restart of the others, and its storage would count.
+   */
   #excludeUnless(agreed: number | undefined): void {
     const { record, hosts } = this.#context;
     if (record.excluded || record.count !== hosts.view.count || isSameStorage(record.storage, agreed)) return;
@@ -238,9 +247,10 @@ export class ShardHost {
   }
 
   /**
-   * True for a copy that was created while its target was absent, when the target is back and likely has the original.
-   * Such a copy answers no more calls, because they would conflict with the original. With a store, calls cannot
-   * conflict, so the copy does answer while its handoff waits for running calls, which may make nested calls to it.
+   * True for a stand-in: a copy that was created while its target was absent, now that the target is back and likely
+   * has the original. Such a copy answers no more calls, because they would conflict with the original. With a store,
+   * calls cannot conflict, so the copy does answer while its handoff waits for running calls, which may make nested
+   * calls to it.
    */
   #isStandIn({ id, creation, isStaying, activation }: Copy): boolean {
     const { view } = this.#context.hosts;
@@ -301,7 +311,8 @@ export class ShardHost {
     const context = this.#context;
     const { copies } = this;
     this.#excludeUnless(context.hosts.view.storage);
-    // A host that has got shards because no other could take them keeps them.
+    // If this host got shards during its warm-up because no other host could take them, end the warm-up so that it
+    // keeps them.
     if (copies.size > 0 && this.isWarming) this.standby.endWarmUp();
     if (copies.isFailing && context.record.count === SINGLETON) {
       copies.failures = 0;

@@ -1,4 +1,5 @@
-// Where a host of actors keeps their state. Hosts that disagree would each serve a part of the actors as new.
+// Where a host of actors keeps their state. If hosts disagreed about it, each would treat the actors that the other has
+// stored as new.
 
 /** Values of `storage` in a record. A value above `store` also means a store, and is the identity of that store. */
 export const STORAGE = { memory: 1, store: 2 } as const;
@@ -8,7 +9,10 @@ export function isSameStorage(a: number | undefined, b: number | undefined): boo
   return !a || !b || a === b || Math.min(a, b) === STORAGE.store;
 }
 
-/** The storage of the oldest host that names one, with the first identity that is known. */
+/**
+ * The storage on which the hosts agree: that of the oldest host that announces one. For a store, it uses the first
+ * store identity that is known.
+ */
 export function agreedStorage(oldestFirst: readonly { readonly storage?: number }[]): number | undefined {
   const named = oldestFirst.flatMap(({ storage }) => storage || []);
   return named[0] === STORAGE.store ? (named.find((storage) => storage > STORAGE.store) ?? named[0]) : named[0];

@@ -3,7 +3,7 @@ import { View } from './hosts.ts';
 
 export const TAKEOVER_MS_DEFAULT = 1000;
 
-/** The silent hosts that are still waited for at one moment. They may return with their shards. */
+/** A snapshot of the silent hosts whose `takeoverMs` has not elapsed yet. They may return with their shards. */
 export class Takeover {
   /** When the last wait ends; -Infinity without one. */
   readonly untilMs: number;
@@ -21,8 +21,8 @@ export class Takeover {
   }
 
   /**
-   * A silent host may have held any shard during a move, so every ownerless shard waits, unless its host is known to
-   * have ended.
+   * True when the claim of this shard must wait for a silent host. Such a host may have held any shard during a move,
+   * so every ownerless shard waits, unless the shard's host is known to have ended.
    */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));

@@ -16,7 +16,7 @@ export interface ShardGain {
   readonly state: Uint8Array | undefined;
   /**
    * Aborts before `lose`, and when the shard is dropped without it. Reading `aborted` checks the lease, so do that
-   * before each effect.
+   * before each side effect.
    */
   readonly signal: AbortSignal;
   /** Drops the shard at once, without `lose`. Call it when your database has refused its fencing token. */
@@ -97,7 +97,7 @@ export interface SingletonOptions<S = unknown> {
    * This host takes shards only after it has been a host for this long, unless no other can, ms. Default 0.
    */
   readonly minUptimeMs?: number | undefined;
-  /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
+  /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only makes calls. */
   readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
   /** Answers a call with at most 1 MiB. Calls run concurrently. */
   readonly answer?: ((shard: S, call: ShardCall) => Awaitable<ShardAnswer>) | undefined;
@@ -117,7 +117,10 @@ export interface SingletonOptions<S = unknown> {
 
 /** Options of `cluster.singleton()`. */
 export interface FencedOptions<S = unknown> extends Omit<SingletonOptions<S>, 'gain'> {
-  /** Opens the singleton, or without `answer` and `lose` does the job. A member without `gain` only calls. */
+  /**
+   * Opens the singleton. If there is no `answer` and no `lose`, it runs the job itself. A member without `gain` only
+   * makes calls.
+   */
   readonly gain?: ((gain: FencedGain) => Awaitable<S>) | undefined;
 }
 
@@ -245,6 +248,6 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly storeLatency?: Latency;
   /** For a host of actors with an `alarm` handler. */
   readonly alarms?: AlarmStats;
-  /** Absent for a member that only calls. */
+  /** Whether this host has its quorum. Absent for a member that only makes calls. */
   readonly hasQuorum?: boolean;
 }

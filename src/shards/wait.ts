@@ -9,7 +9,7 @@ const POLL_MAX_MS = 400;
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
-/** The program has configured this delay itself, so it causes no warning. */
+/** The obstacle during `minUptimeMs`. The program has configured this delay itself, so it causes no warning. */
 const WARM_UP = 'the end of its `minUptimeMs`';
 
 /** One call of ready() or settled(). */
@@ -74,7 +74,7 @@ export class Wait {
     return context.hosts.view === view ? undefined : 'the list of hosts to stop changing';
   }
 
-  /** undefined when all shards that this member should have are open. */
+  /** Describes what this host still waits for; undefined when all shards that it should have are open. */
   #beforeOwnShards(): string | undefined {
     const { context, host } = this.#group;
     if (!host) return undefined;

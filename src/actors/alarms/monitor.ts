@@ -15,7 +15,7 @@ export class AlarmMonitor {
   readonly #shards: ReadonlyMap<number, { readonly oldestDueAt: number }>;
   #succeeded = 0;
   #failed = 0;
-  /** The failure whose retry is furthest away. */
+  /** The failure that is shown to operators: the one whose retry is furthest away. */
   #failure = { text: '', shownUntil: Number.NEGATIVE_INFINITY };
 
   constructor(host: HostPort, shards: ReadonlyMap<number, { readonly oldestDueAt: number }>) {

@@ -3,7 +3,10 @@ import type { Effect } from '../invoke.ts';
 import type { NextAlarm } from '../store.ts';
 import type { AlarmMonitor } from './monitor.ts';
 
-/** A host keeps the alarms that are due within this time in memory, ms. So one failed poll delays no alarm. */
+/**
+ * A host keeps the alarms that are due within this time in memory, ms. It is longer than two poll intervals, so one
+ * failed poll delays no alarm.
+ */
 export const HORIZON_MS = 5000;
 
 /** What the alarms of a shard need from their host. */
@@ -18,8 +21,8 @@ export interface AlarmPort {
 }
 
 /**
- * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm in its actor's turn, and
- * the next poll finds an alarm whose run has not committed.
+ * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm again once it has
+ * exclusive access to its actor, and the next poll finds an alarm whose run has not committed.
  */
 export class ShardAlarms {
   readonly #id: number;

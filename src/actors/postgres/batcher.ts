@@ -17,13 +17,16 @@ const BATCH_CHARACTERS = 4 * 1024 * 1024;
 const TICK_MS = 50;
 /** Maximum number of concurrent statements, not counting slow ones. Fewer, larger statements cost less. */
 const LANES = 2;
-/** A conflict is retried at once this often, and then after a pause that doubles up to the limit, ms. */
+/**
+ * A statement that hit a conflict is retried at once this many times, and then after a pause that doubles up to the
+ * maximum, ms.
+ */
 const QUICK_TRIES = 3;
 const PAUSE_MAX_MS = 400;
 /** Maximum number of tries on connections that turn out to be dead. Each failure removes one from the pool. */
 const CONNECTION_TRIES = 32;
 const LOCK_NOT_AVAILABLE = '55P03';
-/** A serialization failure and a deadlock. */
+/** The SQLSTATE codes of a serialization failure and a deadlock. */
 const CONFLICTS: readonly unknown[] = ['40001', '40P01'];
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -36,7 +39,10 @@ export interface Statement<Item> {
   readonly text: string;
   /** The statement may be retried when its outcome is unknown. */
   readonly isIdempotent: boolean;
-  /** `patienceMs`: how long it could wait for a lock and still leave its operations time for another try. */
+  /**
+   * Returns the statement's parameters. `patienceMs` is how long the statement may wait for a lock and still leave its
+   * operations time for another try.
+   */
   values(name: string, items: readonly Item[], patienceMs: number): unknown[];
   characters?(item: Item): number;
 }
@@ -73,17 +79,20 @@ export function dueIn(timeoutMs: number): Due {
   return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs };
 }
 
-/** Sends the operations of all stores of one pool, those of one kind and name in one statement. */
+/**
+ * Sends the operations of all stores that share one pool. Operations of the same kind and name are batched into one
+ * statement.
+ */
 export class Batcher {
   static readonly #byPool = new WeakMap<PostgresPool, Batcher>();
   readonly #pool: PostgresPool;
   /** The oldest first. */
   readonly #unsent = new Set<Batch>();
-  /** The batches that take more operations. */
+  /** The batches that can still accept more operations. */
   #open: Batch[] = [];
   /** The batches that hold a connection, and since when. */
   readonly #running = new Map<Batch, number>();
-  /** A statement has run into its deadline, perhaps because of a locked table. */
+  /** True after a statement has run into its deadline, perhaps because of a locked table. */
   #hasHung = false;
   #isPlanned = false;
   #tick: ReturnType<typeof setTimeout> | undefined;
@@ -117,7 +126,7 @@ export class Batcher {
     this.#open = this.#open.filter((open) => open !== batch);
   }
 
-  /** The calls of this turn of the event loop share a statement. */
+  /** Schedules the sending, so that the calls of this turn of the event loop share a statement. */
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
@@ -209,7 +218,7 @@ export class Batcher {
     };
     const pauseMs = tries < QUICK_TRIES ? 0 : Math.min(PAUSE_MAX_MS, TICK_MS * 2 ** (tries - QUICK_TRIES));
     if (CONFLICTS.includes(code)) retry(operations, Math.random() * pauseMs);
-    // One locked row or one bad value must fail only its own operation.
+    // Retry each operation on its own, because one locked row or one bad value must fail only its own operation.
     else if (code && operations.length > 1) for (const operation of operations) retry([operation], 0);
     else if (code === LOCK_NOT_AVAILABLE) retry(operations, pauseMs);
     else if (code || isUnsent(error)) rejectUnchanged(operations, error);

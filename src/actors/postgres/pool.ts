@@ -11,16 +11,19 @@ export interface Connection extends PostgresPool {
   release(isBroken: boolean): void;
 }
 
-/** A Pool of `pg`. Its Client has `connect` too, and no `totalCount`. */
+/** A Pool of `pg`. It is recognized by `totalCount`, because a Client has `connect` too. */
 interface LendingPool extends PostgresPool {
   readonly totalCount: number;
   readonly options?: { readonly max?: number };
   connect(): Promise<Connection & Record<'on' | 'off', (event: 'error', listener: () => void) => unknown>>;
 }
 
-/** The size of a pool that names none; it is the default of `pg`. */
+/** The size to assume for a pool that does not state one. It is the default of `pg`. */
 const POOL_SIZE = 10;
-/** SQLSTATE classes of errors that may follow a commit: connection, shutdown, I/O, internal, completion unknown. */
+/**
+ * SQLSTATE classes of errors after which the statement may still have been committed: connection, shutdown, I/O,
+ * internal, completion unknown.
+ */
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
@@ -38,16 +41,19 @@ export const CHECK_TABLES = `DO $$ BEGIN
   END IF;
   END $$`;
 
-/** The store leaves half of the pool to the program. */
+/** The number of connections that the store may use. It leaves half of the pool to the program. */
 export function connectionsMax(pool: PostgresPool): number {
   return Math.max(1, Math.floor(((pool as LendingPool).options?.max ?? POOL_SIZE) / 2));
 }
 
-/** A pool that has only query() keeps the connection of a statement that hangs. */
+/**
+ * Takes a connection from the pool. If the pool has only query(), the connection of a hung statement cannot be closed.
+ */
 export async function connect(pool: PostgresPool): Promise<Connection> {
   if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };
   const client = await pool.connect();
-  // The query rejects with the same error. Without a listener, the 'error' event would end the process.
+  // Ignore the connection's 'error' event, because the query rejects with the same error. Without a listener, the event
+  // would end the process.
   const ignore = (): void => {};
   client.on('error', ignore);
   return {

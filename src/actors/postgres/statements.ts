@@ -1,9 +1,13 @@
-// The SQL of postgresStore(). No statement is named or spans a transaction, so all pass through a pooler.
+// The SQL of postgresStore(). It uses no named prepared statements and no multi-statement transactions, so it works
+// through a connection pooler.
 import { Buffer } from 'node:buffer';
 import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
-/** A statement fails when it has waited this long for a row, so that a locked row holds no batch and no connection, ms. */
+/**
+ * A statement fails when it has waited this long for a row, so that a locked row does not hold up a batch or a
+ * connection, ms.
+ */
 const LOCK_MS = 20;
 const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
 const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
@@ -39,8 +43,8 @@ export const INSPECT: Statement<undefined> = {
 };
 
 /**
- * The advisory lock serializes hosts that start at once; IF NOT EXISTS alone would fail for all but one. Keys
- * and states are JSON in `text`: that escapes U+0000, and keeps the order of properties, unlike `jsonb`. The
+ * Creates the tables. The advisory lock serializes hosts that start at once; IF NOT EXISTS alone would fail for all but
+ * one. Keys and states are JSON in `text`: that escapes U+0000, and keeps the order of properties, unlike `jsonb`. The
  * primary key is a hash, because a key can exceed the size of an index entry.
  */
 export const CREATE_TABLES: Statement<undefined> = {
@@ -86,8 +90,8 @@ export const READ_COUNT: Statement<undefined> = {
 };
 
 /**
- * The identity is stored as the token of shard -1, which needs no extra table. The statement always writes, so it fails
- * on a read-only standby.
+ * Records or reads the store's identity. It is stored as the token of shard -1, which needs no extra table. The
+ * statement always writes, so it fails on a read-only standby.
  */
 export const IDENTIFY: Statement<number> = {
   text: `
@@ -123,7 +127,7 @@ export const ADVANCE_TOKEN: Statement<Fence> = {
   values: (name, fences, patienceMs) => [name, ...columnsOf(fences), `${Math.ceil(Math.max(LOCK_MS, patienceMs))}`],
 };
 
-/** LIMIT keeps the planner from scanning the table, whatever its statistics say. */
+/** A subquery for the row of one key. LIMIT keeps the planner from scanning the table, whatever its statistics say. */
 const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATERAL (
       SELECT ${columns} FROM hearsay_actor_${table}_v1
       WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS ${table}`;
@@ -143,7 +147,10 @@ export const LOAD_ACTOR: Statement<string> = {
   text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
 };
 
-/** One row of JSON for each query, because the batcher gives an operation one row. */
+/**
+ * Reads the next alarms. It returns them as one row of JSON per query, because the batcher gives each operation one
+ * row.
+ */
 export const NEXT_ALARMS: Statement<{
   readonly shards: readonly number[];
   readonly until: number;
@@ -167,9 +174,9 @@ export const NEXT_ALARMS: Statement<{
 };
 
 /**
- * Each shard passes or fails its own fence. FOR SHARE waits for a running ADVANCE_TOKEN and then tests the token again,
- * and it makes a later ADVANCE_TOKEN wait. A deletion joins on the whole primary key: with `name = $1` and statistics
- * that do not know this name, the planner would read all its rows.
+ * The SQL of a commit. The fencing token is checked for each shard separately. FOR SHARE waits for a running
+ * ADVANCE_TOKEN and then tests the token again, and it makes a later ADVANCE_TOKEN wait. A deletion joins on the whole
+ * primary key: with `name = $1` and statistics that do not know this name, the planner would read all its rows.
  */
 const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => `
     WITH fence AS (

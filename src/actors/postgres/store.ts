@@ -12,7 +12,7 @@ import * as sql from './statements.ts';
 export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
   const batcher = Batcher.of(pool);
-  /** Known once the tables exist. */
+  /** Whether the database's encoding is UTF-8. It is known once the tables exist. */
   let isUtf8: boolean | undefined;
   let hasAlarms = false;
   const counts = new Map<string, number>();
@@ -95,7 +95,10 @@ function escaped(json: string): string {
   return json.replace(/[\u0080-\uffff]/g, (unit) => `\\u${hex(unit)}`);
 }
 
-/** JSON.stringify() itself escapes only control characters and, in lower case, lone surrogates. Those escapes stay. */
+/**
+ * Undoes escaped(). JSON.stringify() itself escapes only control characters and, in lower case, lone surrogates. Those
+ * escapes stay.
+ */
 function unescaped(json: string): string {
   return json.replace(/\\\\|\\u(?!00[0-7])([0-9A-F]{4})/g, (whole, hex?: string) =>
     hex ? String.fromCharCode(Number.parseInt(hex, 16)) : whole,

@@ -21,7 +21,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       summary: 'Leaves the cluster, and stops the agent.',
       handle: () => {
         log.info({}, 'leaving the cluster, as asked over HTTP');
-        // The answer has to go out first.
+        // Leave in the next turn of the event loop, so that the HTTP answer is sent first.
         setImmediate(() => void agent.leave({ isForGood: true }));
         return text('The agent leaves the cluster, and exits.');
       },

@@ -9,10 +9,13 @@ const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** Changes within this time are coalesced into one wake-up of a client, ms. */
 const QUIET_MS = 100;
-/** Queries whose index is remembered, besides those that a client is waiting on. */
+/** Maximum number of queries whose index is remembered, besides those that a client is waiting on. */
 export const QUERIES_KEPT = 4096;
 
-/** Ends a subject, so that as a prefix it matches only itself. A key that contains it costs a needless read at worst. */
+/**
+ * A terminator that is appended to a subject, so that a prefix match finds only that exact subject. If a key contains
+ * this character, the worst result is a needless read.
+ */
 const END = '\0';
 
 /** What a client asks for. */
@@ -66,7 +69,7 @@ export class BlockingQueries {
   readonly #watched = new PrefixIndex<Topic>();
   /** Subjects that have changed and are not processed yet. */
   readonly #changed = new Set<string>();
-  /** Counts the calls of notice(). No answer is read again until it grows. */
+  /** Counts the calls of notice(). A cached answer is read again only after this count has grown. */
   #changes = 0;
 
   constructor(clock: Clock) {
@@ -117,7 +120,7 @@ export class BlockingQueries {
     return known;
   }
 
-  /** Checks only a few topics, because all the others may have waiting clients. */
+  /** Evicts the least recently used topics. It checks only a few, because all of them may have waiting clients. */
   #forgetOldest(): void {
     for (const [name, topic] of [...take(this.#topics, 4)]) {
       this.#topics.delete(name);
@@ -126,7 +129,10 @@ export class BlockingQueries {
     }
   }
 
-  /** The index never decreases, even across a restart of the agent, because clients would then start from scratch. */
+  /**
+   * Reads a topic's answer again, and updates its index. The index never decreases, even across a restart of the agent,
+   * because clients would then start from scratch.
+   */
   #refresh(topic: Topic): void {
     if (topic.readAt === this.#changes) return;
     topic.readAt = this.#changes;
@@ -139,7 +145,8 @@ export class BlockingQueries {
     topic.body = body;
     topic.index = Math.max(topic.index + 1, own ?? this.#clock.wallMs());
     topic.otherIndex = own;
-    // An index that has not grown with the answer would hide the change.
+    // Accept the answer's own index only if it has grown with the answer. Otherwise a client with the old answer would
+    // miss the change.
     topic.accepted = own !== undefined && own > before ? [topic.index, own] : [topic.index];
     for (const wake of [...topic.waiting]) wake();
   }
@@ -177,7 +184,7 @@ function answerOf({ index, body }: Topic): Answer {
       'content-type': 'application/json',
       'x-consul-index': String(index),
       'x-consul-contenthash': String(index),
-      // Clients in Go stop reading headers when these are not there.
+      // Go clients stop parsing the response's headers when these are missing.
       'x-consul-lastcontact': '0',
       'x-consul-knownleader': 'true',
       'x-consul-effective-consistency': 'stale',

@@ -4,7 +4,7 @@ import type { Route } from '../http/port.ts';
 
 const UNREACHABLE = 'unreachable\nthe other members do not reach the address of this agent: set `advertise`';
 
-/** For orchestrators and load balancers. */
+/** The health routes, for orchestrators and load balancers. */
 export function healthRoutes(agent: AgentContext): readonly Route[] {
   // The status stays 200, because a restart would lose the very data that could not be saved.
   const withProblems = (state: string): string => [state, ...agent.files.problems].join('\n');

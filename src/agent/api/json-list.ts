@@ -1,9 +1,9 @@
-/** Items that are written together. */
+/** Number of items that are serialized and cached together as one block. */
 const BLOCK = 128;
 
 /**
- * The JSON of a long list of which little changes, as bytes. Ten thousand members are two megabytes; only the
- * parts with another member in them are written again.
+ * Caches the JSON bytes of a long list that changes little. Ten thousand members take two megabytes, so only the blocks
+ * in which an item has changed are serialized again.
  */
 export class JsonList<T extends object> {
   readonly #toJson: (item: T) => unknown;

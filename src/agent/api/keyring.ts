@@ -23,7 +23,7 @@ export interface Keyring {
 const PATH = '/v1/operator/keyring';
 const BODY = 'The body is {"Key": KEY}.';
 
-/** The keys of all members, not only of the agent. */
+/** The keyring routes. They act on the keys of all members, not only on those of the agent. */
 export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
   const { keys } = cluster;
   const change = (

@@ -5,7 +5,10 @@ import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
 import { checkRoom } from './maps.ts';
 
-/** Shorter than the time that a CLI command waits for an answer, ms. */
+/**
+ * How long a request waits for a map to synchronize, ms. It is shorter than the time that a CLI command waits for an
+ * answer.
+ */
 const SYNC_MS = 10_000;
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };
@@ -97,7 +100,8 @@ class ProgramMaps {
     const map = this.#cluster.map(name);
     const isSynced = await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).then(
       () => true,
-      // The records that have arrived are all that is left, and an operator must be able to repair the map.
+      // Use an incomplete map anyway: the records that have arrived are all that is left, and an operator must be able
+      // to repair the map.
       (error: HearsayError) => error.code === 'ERR_MAP_INCOMPLETE',
     );
     if (isNew && map.peers.length === 0) {

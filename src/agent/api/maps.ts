@@ -13,10 +13,13 @@ const PAGE = 100;
 const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
-/** Members with which a map is compared, and how often. Equal maps exchange some hundred bytes. */
+/**
+ * The number of members with which a map is compared, and the interval of these comparisons. Comparing equal maps costs
+ * a few hundred bytes.
+ */
 const COMPARED = 3;
 const COMPARE_MS = 10_000;
-/** Random members that are asked for the names of their maps. */
+/** Number of random members that are asked for the names of their maps. */
 const ASKED = 32;
 
 /** What is known of a map beside its contents. */
@@ -141,13 +144,16 @@ function sampleOf<T>(all: readonly T[], count: number): T[] {
   );
 }
 
-/** The KV store keeps numbers behind each value. */
+/** Yields a map's records for display. It removes the numbers that the KV store appends to each value. */
 function* shownRecords(map: ClusterMap): Generator<MapRecord> {
   for (const record of map.records())
     yield map.name === KV_MAP ? { ...record, value: readEntry(map, record.key)?.value ?? record.value } : record;
 }
 
-/** The next entries by key. It looks at each record once, and keeps no more than a page. */
+/**
+ * Returns the next page of entries, in the order of their keys. It looks at each record once, and keeps no more than a
+ * page.
+ */
 export function pageOf(records: Iterable<MapRecord>, prefix: string, after: string): MapEntries {
   const entries: MapEntry[] = [];
   let isMore = false;

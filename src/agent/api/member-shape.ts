@@ -1,7 +1,7 @@
 import type { Member, MemberStatus } from '../../index.ts';
 import { type StateName, stateOf } from './state.ts';
 
-/** Consul's numbers. A suspected member is alive there, too. */
+/** Consul's numeric member statuses. Consul also counts a suspected member as alive. */
 const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
 
 /** A member in the shape of Consul. */

@@ -5,7 +5,10 @@ import { HttpError } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
-/** A request waits this long, and then gets 503, ms. An agent that is alone knows that sooner. */
+/**
+ * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent that is alone
+ * finds that out sooner.
+ */
 const WAIT_MS = 5000;
 
 interface Subject {
@@ -15,7 +18,7 @@ interface Subject {
   load(agent: AgentContext): Promise<unknown>;
 }
 
-/** The first that matches counts. */
+/** The subjects that routes wait for. The first one that matches a path applies. */
 const SUBJECTS: readonly Subject[] = [
   {
     name: 'members',

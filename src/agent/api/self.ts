@@ -40,7 +40,7 @@ export function selfRoute(agent: AgentContext): Route {
   };
 }
 
-/** What Nomad reads of Consul's settings. -1 is a port that is off. */
+/** The part of Consul's settings that Nomad reads. A port of -1 is disabled. */
 function consulSettings({ settings }: AgentContext): object {
   const dns = dnsAddress({ dns: settings['dns']?.value as string | undefined, consulCompat: true });
   const DNSAddrs = dns ? ['tcp', 'udp'].map((protocol) => `${protocol}://${formatHostPort(dns.host, dns.port)}`) : [];

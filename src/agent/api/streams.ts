@@ -12,7 +12,7 @@ import type { LiveEventKind } from '../view/messages.ts';
 import { instanceText } from '../view/text.ts';
 import { type StateName, stateOf } from './state.ts';
 
-/** Lines that wait for a slow reader. Beyond them the oldest are dropped. */
+/** Maximum number of lines that wait for a slow reader. Beyond that, the oldest are dropped. */
 const LINES_MAX = 1024;
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' };
 
@@ -30,7 +30,7 @@ export interface EventLine {
   readonly text?: string;
 }
 
-/** Zone events are reported in the log, and layer events by programs. */
+/** The events that are streamed. Zone events are left to the log, and layer events to programs. */
 type StreamedEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
 
 /** Streaming routes: they send one JSON value per line until the client disconnects. */

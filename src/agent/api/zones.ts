@@ -13,7 +13,7 @@ export function zonesRoute({ cluster }: AgentContext): Route {
   };
 }
 
-/** `12 members` and `31 ms away`. */
+/** Describes a zone in short phrases, such as `12 members` and `31 ms away`. */
 export function placeOf({ members, isOwn, isReachable, roundTripMs }: ZoneInfo): string[] {
   const count = `${members} ${members === 1 ? 'member' : 'members'}`;
   if (isOwn) return [count, 'this agent is here'];

@@ -29,8 +29,8 @@ export async function checkHttp(way: HttpWay, signal: AbortSignal): Promise<Chec
 }
 
 /**
- * As Go's client: only 307 and 308 repeat the method and the body, and another host gets neither the Host
- * header nor credentials.
+ * Returns the request that follows a redirect. As in Go's client, only 307 and 308 repeat the method and the body, and
+ * another host gets neither the Host header nor credentials.
  */
 function redirected(way: HttpWay, status: number, from: URL, to: URL): HttpWay {
   const isKept = (name: string): boolean =>
@@ -45,7 +45,8 @@ function redirected(way: HttpWay, status: number, from: URL, to: URL): HttpWay {
 
 function ask(way: HttpWay, url: URL, signal: AbortSignal): Promise<IncomingMessage> {
   const { method, body } = way;
-  // Node takes no list for Host, and gives the body of a GET no length by itself.
+  // Handle two headers separately: Node does not accept a list for Host, and does not set Content-Length for the body
+  // of a GET.
   const { host: [host] = [], 'content-length': _, ...given } = plainHeaders(way.headers);
   const headers = {
     'user-agent': 'hearsay health check',
@@ -69,7 +70,10 @@ function plainHeaders(headers: HttpWay['headers']): Record<string, string[]> {
   return Object.fromEntries(Object.entries(headers).map(([name, values]) => [name.toLowerCase(), [...values]]));
 }
 
-/** Some answers never end. The status decides, so a body that is slow or breaks off is no failure. */
+/**
+ * Reads only the beginning of a response's body, because some never end. The status decides the check, so a body that
+ * is slow or breaks off is no failure.
+ */
 async function beginningOf(response: IncomingMessage): Promise<string> {
   const pieces: Uint8Array[] = [];
   let length = 0;

@@ -4,7 +4,10 @@ import { type CheckResult, OUTPUT_BYTES } from './result.ts';
 import { runCheck } from './run.ts';
 import { Slots } from './slots.ts';
 
-/** Checks that run at the same time. A script is a process, a connection only a socket. */
+/**
+ * Maximum numbers of script checks and of connection checks that run at the same time. A script costs a process, a
+ * connection only a socket.
+ */
 const [SCRIPTS_MAX, CONNECTIONS_MAX] = [32, 1000];
 /** How often an alias check reads the status of its target, ms. */
 const ALIAS_MS = 1000;
@@ -13,14 +16,14 @@ type AliasWay = Extract<CheckWay, { readonly type: 'alias' }>;
 
 /** What all checks of an agent share. */
 export class CheckHost {
-  /** With one timer for all checks. */
+  /** A clock that uses one system timer for all checks. */
   readonly clock: Clock;
   readonly scripts = new Slots(SCRIPTS_MAX);
   readonly connections = new Slots(CONNECTIONS_MAX);
   readonly statusOf: (way: AliasWay) => CheckResult;
   /** Called for each result. `isNew` is true when the status has changed. */
   readonly changed: (check: RunningCheck, isNew: boolean) => void;
-  /** The check has been critical for so long that its service must be deregistered. */
+  /** Called when a check has been critical for so long that its service must be deregistered. */
   readonly givenUp: (check: RunningCheck) => void;
 
   constructor(clock: Clock, on: Pick<CheckHost, 'statusOf' | 'changed' | 'givenUp'>) {
@@ -46,7 +49,7 @@ export class RunningCheck {
   #forgetNext = (): void => undefined;
   #forgetGivingUp = (): void => undefined;
 
-  /** `before`: the check that it replaces, whose result counts until there is a new one. */
+  /** `before` is the check that this one replaces. Its result applies until this check has a result of its own. */
   constructor(definition: CheckDefinition, host: CheckHost, before?: Pick<RunningCheck, 'status' | 'output'>) {
     this.definition = definition;
     this.#host = host;
@@ -122,7 +125,7 @@ export class RunningCheck {
     }
   }
 
-  /** Several results in a row may be needed before the status changes. */
+  /** Applies a result. Several results in a row may be needed before the status changes. */
   #judge({ status, output }: CheckResult): void {
     const { successBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = this.definition;
     if (status !== 'critical') {
@@ -151,7 +154,7 @@ export class RunningCheck {
       this.#forgetGivingUp = this.#host.clock.after(deregisterAfterMs, () => this.#host.givenUp(this));
   }
 
-  /** Reports do not reset the timer. Instead, this checks whether one has arrived meanwhile. */
+  /** Handles the TTL timer. Reports do not reset that timer; instead, this checks whether one has arrived meanwhile. */
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     if (leftMs <= 0 && this.#status !== 'critical') this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);

@@ -11,7 +11,7 @@ import { filtered } from './filter.ts';
 import { toAgentService, toCheck } from './shapes.ts';
 
 const CHOSEN = { filter: FILTER.filter };
-/** Load balancers read the status of the answer, and nothing else. */
+/** The HTTP status for each check status. Load balancers read only the status of the answer. */
 const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = { passing: 200, warning: 429, critical: 503 };
 const DONE: HttpResponse = { status: 200 };
 

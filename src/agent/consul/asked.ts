@@ -10,7 +10,7 @@ import { assertDatacenter, datacenterIn } from './scope.ts';
 /** What the routes of Consul share. */
 export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' | 'services' | 'kv' | 'log'> {
   readonly blocking: BlockingQueries;
-  /** `?consistent` is answered as any other read. */
+  /** True when a read with `?consistent` is answered like any other read, instead of being refused. */
   readonly consistentAsStale: boolean;
 }
 
@@ -59,7 +59,7 @@ export function answerFiltered<T extends object>(
   return answerList(context, request, { ...blockingQuery, read: () => blockingQuery.read().filter(filter.test) }, true);
 }
 
-/** Whether `?dc=` and `?node-meta=role:web` choose a member. Its tags are what Consul calls its metadata. */
+/** Whether a member matches `?dc=` and `?node-meta=role:web`. A member's tags correspond to Consul's node metadata. */
 export function isChosenNode({ catalog }: ConsulContext, query: URLSearchParams, { name, tags }: Member): boolean {
   const datacenter = datacenterIn(query);
   if (datacenter !== '' && catalog.datacenterOf(name) !== datacenter) return false;

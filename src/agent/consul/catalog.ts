@@ -166,7 +166,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
   ];
 }
 
-/** In the same order on every agent and at every time, so that an unchanged list looks unchanged. */
+/** Sorts instances into the same order on every agent and at all times, so that an unchanged list looks unchanged. */
 export function sorted(instances: readonly Instance[]): readonly Instance[] {
   return [...instances].sort((a, b) => (a.id < b.id ? -1 : 1));
 }

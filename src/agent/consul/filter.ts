@@ -5,7 +5,7 @@ const CHARACTERS_MAX = 1000;
 /** Texts in quotes, operators and brackets, and words such as `Service.Meta.role` or `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;
 const EXAMPLE = 'Write for example Service.Tags contains "v2" and Service.Meta.role == "db".';
-/** Objects whose fields may have any name. */
+/** Matches the names of objects whose fields may have any name. */
 const FREE = /Meta$|Addresses$|Proxy$|^Definition$/;
 
 type Test = (entry: unknown) => boolean;
@@ -30,7 +30,10 @@ export class Filter {
     if (this.#at < this.#tokens.length) throw this.#unexpected('and, or, or the end');
   }
 
-  /** Throws when an expression names a field that this entry, and so all of its kind, does not have. */
+  /**
+   * Throws when an expression names a field that this entry lacks. All entries of a list have the same fields, so one
+   * entry suffices.
+   */
   assertFits(entry: object): void {
     for (const path of this.#paths) {
       let place: unknown = entry;
@@ -82,7 +85,7 @@ export class Filter {
     throw this.#unexpected('==, !=, contains, in or is empty');
   }
 
-  /** Of the checks of a service, one has to match. */
+  /** Applies a test to a field. If the field belongs to the checks of a service, one matching check is enough. */
   #on(field: string, test: Test): Test {
     const path = field.split(/\.|\["|"\]\.?/).filter(Boolean);
     this.#paths.push(path);
@@ -111,7 +114,7 @@ export class Filter {
   }
 }
 
-/** undefined: all entries are wanted. */
+/** Parses `?filter=`. Returns undefined when there is none, so that all entries are wanted. */
 export function filterOf(query: URLSearchParams): Filter | undefined {
   const text = query.get('filter');
   return text ? new Filter(text) : undefined;
@@ -140,7 +143,7 @@ function tokensOf(text: string): string[] {
   return tokens;
 }
 
-/** A value may have quotes. */
+/** Returns the text of a value token, which may be quoted. */
 function textOf(token: string): string {
   if (token.startsWith('`')) return token.slice(1, -1);
   return token.startsWith('"') ? token.slice(1, -1).replace(/\\(.)/g, '$1') : token;

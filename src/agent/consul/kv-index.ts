@@ -3,7 +3,10 @@ import type { Clock } from '../../util/clock.ts';
 import { entriesBelow, readEntry } from '../services/kv-store.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
-/** Deletions and late writes that are remembered by key. Older ones raise the index of all prefixes. */
+/**
+ * Maximum number of deletions and late writes that are remembered by key. When an older one is forgotten, it raises the
+ * index of all prefixes instead.
+ */
 const MARKS_MAX = 1024;
 
 /**

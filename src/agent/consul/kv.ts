@@ -12,7 +12,9 @@ import { KvIndex } from './kv-index.ts';
 
 /** Maximum number of bytes of values in one answer. */
 const ANSWER_BYTES_MAX = 16 << 20;
-/** A map without consensus cannot guarantee conditional writes or locks. */
+/**
+ * The query parameters that are refused, because a map without consensus cannot guarantee conditional writes or locks.
+ */
 const NEED_CONSENSUS = ['cas', 'acquire', 'release'] as const;
 
 /** The entries of an answer. With `keys`, it shows only these. */
@@ -112,7 +114,7 @@ function refuseConsensus({ query }: HttpRequest): void {
   }
 }
 
-/** Only a prefix may be empty. */
+/** Returns the key in the request's path. It may be empty only if it is a prefix. */
 function keyOf({ params: { key = '' } }: HttpRequest, isPrefix: boolean): string {
   if (key === '' && !isPrefix) throw new HttpError(400, 'The path has no key, as in /v1/kv/app/limit.');
   return key;
@@ -141,7 +143,8 @@ function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearc
   };
   return {
     subject: `kv/${prefix}`,
-    // Spring Cloud watches several prefixes in turn, and counts on this to get past the empty ones.
+    // A query on an empty prefix wakes at any KV write. Spring Cloud watches several prefixes in turn, and relies on
+    // this to get past the empty ones.
     subjectWhenEmpty: 'kv/',
     isPrefix: true,
     read,
@@ -161,7 +164,10 @@ function* keysOf(entries: readonly KvEntry[], prefix: string, separator: string)
   }
 }
 
-/** '' for a listing that is too large. JSON.stringify() cannot write flags of 64 bits. */
+/**
+ * Writes the JSON by hand, because JSON.stringify() cannot write 64-bit flags. Returns '' for a listing that is too
+ * large.
+ */
 function toJson({ entries, keys, isTooLarge }: Listing): string {
   if (isTooLarge) return '';
   if (keys) return JSON.stringify(keys);

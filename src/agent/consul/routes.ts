@@ -57,7 +57,7 @@ export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[
   ];
 }
 
-/** Answers when the change is on disk. */
+/** Wraps a route so that it answers only when its change is on disk. */
 function saving(route: Route, { services }: ConsulContext): Route {
   return {
     ...route,

@@ -10,17 +10,20 @@ export function datacenterIn(query: URLSearchParams): string {
   return query.get('dc') || query.get('datacenter') || '';
 }
 
-/** Consul answers 500 here, and for a key 404 would say that it does not exist. */
+/**
+ * Refuses an unknown datacenter with status 500, as Consul does. For a KV key, a 404 would wrongly say that the key
+ * does not exist.
+ */
 export function assertDatacenter({ catalog }: Pick<Context, 'catalog'>, query: URLSearchParams): void {
   const wanted = datacenterIn(query);
-  // Listing them goes through all members.
+  // Check the empty name first, because listing the datacenters scans all members.
   if (wanted === '' || catalog.datacenters.includes(wanted)) return;
   throw new HttpError(500, `No path to datacenter ${describe(wanted)}. There is ${catalog.datacenters.join(', ')}.`);
 }
 
 /**
- * A write that is meant for another datacenter, namespace or partition would change this one. So every route
- * that changes something refuses it.
+ * Makes every writing route refuse a request that is meant for another datacenter, namespace or partition, because it
+ * would change the local one instead.
  */
 export function refusingForeignWrites(context: Context, routes: readonly Route[]): Route[] {
   return routes.map((route) => {

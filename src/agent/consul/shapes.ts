@@ -9,10 +9,12 @@ import { maintenanceCheck } from '../services/local-services.ts';
 
 /** The level of Consul's API that is served. Nomad, for one, demands 1.8 before it places a job. */
 const API_LEVEL = '1.9.0';
-/** hearsay has no service mesh, but filters name these fields to leave its proxies out. */
+/**
+ * Empty service-mesh fields. hearsay has no mesh, but clients' filters refer to these fields to exclude mesh proxies.
+ */
 const NO_MESH = { Kind: '', Proxy: { DestinationServiceName: '' }, Connect: { Native: false } } as const;
 
-/** Our version as the build metadata of Consul's. */
+/** Returns Consul's API level, with hearsay's version appended as build metadata. */
 export function consulVersion(version: string): string {
   return `${API_LEVEL}+hearsay.${version.replaceAll('+', '.')}`;
 }
@@ -139,7 +141,8 @@ export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCh
 }
 
 /**
- * The check by which Consul's clients recognise maintenance. Without an instance, that of the whole member.
+ * The check by which Consul's clients recognise maintenance. Without `instance`, it is the check for the maintenance of
+ * the whole member.
  */
 export function toMaintenanceCheck(node: string, reason: string, instance?: Instance): ConsulCheck {
   const definition = maintenanceCheck(instance ? serviceIdOf(instance) : '', reason);
@@ -147,8 +150,8 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
 }
 
 /**
- * The combined result of all checks of an instance, which comes last in the list. Only the instance's own agent knows
- * the individual checks, and so how it is checked and why it does not pass.
+ * Returns the checks that Consul shows for an instance. The last one is the combined result of all its checks. Only the
+ * instance's own agent knows the individual checks, and therefore how the instance is checked and why it fails.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
   const { member, name, ownStatus } = instance;
@@ -189,7 +192,7 @@ export function toAgentService(
   };
 }
 
-/** Consul's metadata are texts. */
+/** Converts metadata values to strings, because Consul's metadata has only strings. */
 function textsOf(meta: Readonly<Record<string, unknown>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(meta).map(([name, value]) => [name, typeof value === 'string' ? value : JSON.stringify(value)]),

@@ -9,7 +9,8 @@ const REPEATED = 0x79;
 /** The top bits of a compression pointer, two bytes that give the offset of the rest of a name. */
 const POINTER = 0xc000;
 /**
- * The record of EDNS without its data: the root's name, type, size, upper bits of the result, version, flags.
+ * The size of an EDNS record without its data: the root name, type, size, upper bits of the response code, version and
+ * flags.
  */
 const EDNS_BYTES = 11;
 /** Spare room, because a record is written before it is found to exceed the limit. */
@@ -24,17 +25,17 @@ export type Section = 'answer' | 'authority' | 'additional';
  */
 export class AnswerWriter {
   readonly #bytes = Buffer.alloc(STREAM_BYTES + SLACK_BYTES);
-  /** Where each name begins that can be pointed to. */
+  /** The offset of each name already written, to which a compression pointer can refer. */
   readonly #names = new Map<string, number>();
   readonly #counts: Record<Section, number> = { answer: 0, authority: 0, additional: 0 };
   #at = 0;
   #limit = 0;
-  /** A record did not fit, so no further one is written. */
+  /** True once a record did not fit. No further record is written then. */
   #isFull = false;
-  /** The record that did not fit was in the answer section, so the client has to retry over TCP. */
+  /** True when the record that did not fit was in the answer section, so the client has to retry over TCP. */
   #isCut = false;
 
-  /** Begins with the question. `limit`: longest answer that this client takes. */
+  /** Begins an answer by copying the question. `limit` is the longest answer that this client takes. */
   begin(packet: Uint8Array, { name, end, hasEdns }: Query, limit: number): void {
     this.#bytes.set(packet.subarray(0, end));
     this.#at = end;
@@ -42,12 +43,13 @@ export class AnswerWriter {
     this.#isFull = this.#isCut = false;
     this.#counts.answer = this.#counts.authority = this.#counts.additional = 0;
     this.#names.clear();
-    // The packet has the length of a label where the text has the dot before it.
+    // Each label's length byte in the packet corresponds to the dot before that label in the text, so the offsets
+    // match.
     for (let i = 0; i < name.length; i = name.indexOf('.', i) + 1 || name.length)
       this.#names.set(name.slice(i), HEADER_BYTES + i);
   }
 
-  /** True when the question has got an answer, or more than fits. */
+  /** True when at least one answer record was written, or was left out because it did not fit. */
   get hasAnswer(): boolean {
     return this.#counts.answer > 0 || this.#isCut;
   }
@@ -95,12 +97,12 @@ export class AnswerWriter {
     this.raw(encoded);
   }
 
-  /** Later names can point to this one, if its offset fits into a pointer. */
+  /** Records the offset of a name, so that later names can point to it. The offset must fit into a pointer. */
   #note(name: string): void {
     if (this.#at < POINTER >> 2) this.#names.set(name, this.#at);
   }
 
-  /** A text with its length before it. What is beyond 255 bytes is left out. */
+  /** Writes a length-prefixed string. Anything beyond 255 bytes is cut off. */
   text(text: string): void {
     const length = this.#bytes.write(text, this.#at + 1, TEXT_BYTES, 'utf8');
     this.#bytes[this.#at] = length;
@@ -122,7 +124,7 @@ export class AnswerWriter {
     this.#at += bytes.length;
   }
 
-  /** The answer in a buffer of its own. */
+  /** Finishes the answer, and returns it in a buffer of its own. */
   end({ end, hasEdns, ednsFlags }: Query, result: number): Buffer {
     const bytes = this.#bytes;
     const isAuthority = result === RCODE.ok || result === RCODE.noName;

@@ -5,13 +5,16 @@ import { type Catalog, DATACENTER } from '../services/catalog.ts';
 
 type Services = Pick<Catalog, 'registry' | 'spellingsOf'>;
 
-/** Members and services change all the time. An index over all of them is made at most so often, ms. */
+/** Minimum interval between two rebuilds of the index of all members and services, ms. They change all the time. */
 const INDEX_MS = 100;
 
 interface NodeIndex {
   readonly members: readonly Member[];
   readonly byName: ReadonlyMap<string, Member>;
-  /** Names that only have others below them: `example.com` when there is a member `db.example.com`. */
+  /**
+   * Names that exist only because there are names below them, such as `example.com` when there is a member
+   * `db.example.com`.
+   */
   readonly parents: ReadonlySet<string>;
   readonly byHost: ReadonlyMap<string, readonly Member[]>;
   /** The datacenter of each member, by its name in the original letter case. */
@@ -45,8 +48,9 @@ export class Names {
   }
 
   /**
-   * Instances that accept calls. Without a datacenter: those of ours, or all when ours has none. undefined: the
-   * services of the other members have not arrived yet, so an empty result could be wrong.
+   * Returns the instances that accept calls. Without `datacenter`, these are the instances in our own datacenter, or
+   * all if ours has none. Returns undefined while the services of the other members have not arrived yet, so an empty
+   * result could be wrong.
    */
   instances(service: string, tag: string | undefined, datacenter: string | undefined): readonly Instance[] | undefined {
     const { registry } = this.#catalog;

@@ -15,7 +15,10 @@ export interface Query {
   /** `web.service.hearsay`: in lower case, without the dot at the end. */
   readonly name: string;
   readonly type: number;
-  /** Where the question ends in the packet. HEADER_BYTES: there is none that can be repeated. */
+  /**
+   * The offset at which the question ends in the packet. It is HEADER_BYTES when there is no question that the answer
+   * can repeat.
+   */
   readonly end: number;
   /** Longest answer that the client takes over UDP. */
   readonly answerBytes: number;
@@ -30,7 +33,7 @@ const IS_ANSWER = 0x80;
 const OPCODE = 0x78;
 const DNSSEC_OK = 0x8000;
 const DOT = 0x2e;
-/** Type, class, TTL and length of the data, which follow the name of each record. */
+/** The size of the fields that follow the name of each record: type, class, TTL and length of the data. */
 const RECORD_BYTES = 10;
 
 const scratch = Buffer.alloc(NAME_BYTES);
@@ -89,7 +92,10 @@ function readName(packet: Uint8Array, from: number): number {
   }
 }
 
-/** In lower case. A dot within a label must not look like the end of the label. */
+/**
+ * Converts a byte of a label to lower case. A dot inside a label is replaced, so that it does not look like the label's
+ * end.
+ */
 function plain(byte: number): number {
   if (byte >= 0x41 && byte <= 0x5a) return byte + 0x20;
   return byte === DOT ? 0 : byte;

@@ -9,7 +9,10 @@ import type { Names } from './names.ts';
 import { type Query, readQuery } from './query.ts';
 
 export interface ResponderOptions {
-  /** Such as `['consul', 'hearsay']`. Names of members at an address are in the first one. */
+  /**
+   * The domains that the server answers, such as `['consul', 'hearsay']`. Reverse lookups return names in the first
+   * one.
+   */
   readonly domains: readonly string[];
   /** The TTL of answers, including negative ones, s. */
   readonly ttl: number;
@@ -22,7 +25,7 @@ interface Target {
   /** `web-1.node.hearsay`, or a host elsewhere. */
   readonly name: string;
   readonly encoded: Uint8Array;
-  /** undefined: it is a host elsewhere, of which only the name is known. */
+  /** The IP; undefined for an external host of which only the name is known. */
   readonly ip: Uint8Array | undefined;
 }
 
@@ -31,7 +34,10 @@ const PRIORITY = 1;
 const ALIASES_MAX = 8;
 /** The refresh, retry and expire times of the SOA record, s. No secondary server uses them. */
 const COPY_TIMES = [3600, 600, 86_400] as const;
-/** Some programs refuse an answer with other names. The domain needs some of the 253 characters. */
+/**
+ * Matches a valid host name, because some programs refuse an answer with other names. The length leaves room for the
+ * domain within DNS's 253 characters.
+ */
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
 
 /** Answers questions about the cluster. It knows no sockets. */
@@ -39,9 +45,9 @@ export class Responder {
   readonly #names: Names;
   readonly #options: ResponderOptions;
   readonly #writer = new AnswerWriter();
-  /** By domain. */
+  /** The cached target of each instance, by domain. */
   readonly #targets: ReadonlyMap<string, WeakMap<Instance, Target>>;
-  /** How many answers had which result. */
+  /** The number of answers with each response code. */
   readonly #results = new Map<number, number>();
 
   constructor(names: Names, options: ResponderOptions) {
@@ -68,7 +74,7 @@ export class Responder {
     return [counter('hearsay_dns_answers_total', 'DNS queries answered.', ['result', Object.fromEntries(results)])];
   }
 
-  /** Writes the records. Returns the result. */
+  /** Writes the records. Returns the response code. */
   #write(query: Query): number {
     const asked = readAsked(query.name, this.#options.domains);
     if (asked.kind === 'foreign') return RCODE.refused;
@@ -149,7 +155,8 @@ export class Responder {
     const isAlias = elsewhere && instances.every(({ host }) => !parseIp(host));
     if (!elsewhere || !isAlias) return;
     this.#writeName(name, TYPE.CNAME, elsewhere.name);
-    // Stub resolvers and dnsmasq do not send a second query for the target of a CNAME.
+    // Resolve the CNAME's target in the same answer, because stub resolvers and dnsmasq do not send a second query for
+    // it.
     const [next, chain] = [elsewhere.name.toLowerCase(), [...aliases, name]];
     const asked = readAsked(next, this.#options.domains);
     if (asked.kind !== 'foreign' && type !== TYPE.CNAME && !chain.includes(next) && chain.length < ALIASES_MAX)
@@ -228,7 +235,8 @@ export class Responder {
     const name = short ? `${short}.${this.#placeOf(member, domain)}` : host;
     if (!HOST_NAME.test(name)) return undefined;
     const target = { name, encoded: encodeName(name), ip };
-    // A new member may not be in the index yet. Then its name is looked for again.
+    // Cache the target only if the member was found. A new member may not be in the index yet, and is looked up again
+    // next time.
     if (node) this.#targets.get(domain)?.set(instance, target);
     return target;
   }
@@ -238,7 +246,9 @@ function domainOf(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
-/** Each instance once. Few fit into most answers, so the rest is not shuffled. */
+/**
+ * Yields each item once, in random order. It shuffles lazily, because most answers have room for only a few instances.
+ */
 function* inRandomOrder<T>(list: readonly T[]): Generator<T> {
   const rest = [...list];
   for (let i = 0; i < rest.length; i++) {

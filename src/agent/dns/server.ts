@@ -24,7 +24,10 @@ export interface DnsServerOptions {
 
 /** Each message over TCP has its length before it. */
 const LENGTH_BYTES = 2;
-/** Port 0 is taken for TCP first. Another process may have the same port for UDP. */
+/**
+ * Number of attempts to bind with port 0. The system chooses the TCP port first, and another process may hold the same
+ * port for UDP.
+ */
 const ATTEMPTS = 10;
 
 /** The sockets of the DNS server: UDP and TCP on the same port. */
@@ -138,5 +141,5 @@ export class DnsServer {
   }
 }
 
-/** The client asks again. */
+/** Ignores a failed send, because the client will ask again. */
 function ignoreLoss(): void {}

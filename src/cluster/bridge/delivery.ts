@@ -20,7 +20,10 @@ export interface BroadcastOptions extends TopicOptions {
 /** How the engine sends a broadcast. With `hasTopic` each message is a frame of the layer `topics`. */
 export type BroadcastMode = Omit<BroadcastRequest, 'data'> & { readonly hasTopic?: boolean };
 
-/** Longest messages of send() with a topic, bytes. The rest of a datagram is for names, label and keys. */
+/**
+ * Maximum size of a datagram that send() sends with a topic, bytes. The rest of the datagram is reserved for names, the
+ * label and encryption.
+ */
 const TOPIC_PACKET_BYTES_MAX = 60 * 1024;
 const TOPIC_STREAM_BYTES_MAX = MESSAGE_BYTES_MAX;
 

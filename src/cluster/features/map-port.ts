@@ -11,8 +11,7 @@ export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn
   return new MapDriver({
     node,
     seed: Math.floor(Math.random() * 2 ** 32),
-    // Use the engine's backend as a hint: a bundle may have the addon only beside the worker file, where this thread
-    // cannot load it.
+    // Use the backend 'auto' even if the engine is native: a bundle may have the addon only beside the worker file.
     kernel: chooseBackend(bridge().hello.backend.name === 'js' ? 'js' : 'auto').mapRecords,
     clock,
     members: () => bridge().members(),

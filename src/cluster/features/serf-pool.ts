@@ -141,7 +141,8 @@ export class SerfPool {
     const states = this.#states;
     for (const pauseMs of ASK_PAUSES_MS) {
       const [agent] = this.#sample(1);
-      // Serf also lists an earlier process of our name, while memberlist's list has our address.
+      // Require both: Serf's state also lists an earlier process of our name, whereas memberlist's list has our
+      // address.
       if (agent === undefined || this.#isStopped || (this.#isListed && engine.isSeen)) return false;
       turn((nowMs) => engine.exchange(nowMs, agent));
       await this.#pause(pauseMs);

@@ -17,7 +17,7 @@ export function programLinks(
 }
 
 function threadKeys(): LinkKeys {
-  // A bundle may have the addon only beside the worker file.
+  // Fall back to Node's cipher, because a bundle may have the addon only beside the worker file.
   const AesGcm = loadNative().addon?.['AesGcm'] as (new (key: Uint8Array) => Cipher) | undefined;
   return {
     keyring: new Keyring().useCiphers(AesGcm ? (key) => new AesGcm(key) : nodeCipher),

@@ -1,4 +1,4 @@
-/** Bytes can be sent again, a stream only once. */
+/** The body of a request. Bytes can be sent again, but a stream can be sent only once. */
 export type Body = ArrayBuffer | ReadableStream | null;
 
 /** How much of a body of unknown kind is read to find its end. A stream may produce data without ever waiting. */
@@ -7,8 +7,8 @@ const PEEK_BYTES_MAX = 1024 * 1024;
 let refusesStreams: boolean | undefined;
 
 /**
- * A Request exposes every body as a stream. One that was not made from a stream is read, for retries. `given` is
- * the body in the options of fetch().
+ * Returns the body of a request. A Request exposes every body as a stream, so a body that did not start as a stream is
+ * read into bytes here, which allows retries. `given` is the body in the options of fetch().
  */
 export async function bodyOf(request: Request, given: unknown): Promise<Body> {
   if (given !== undefined && given !== null && !isStream(given)) return request.arrayBuffer();
@@ -26,7 +26,10 @@ function isStream(body: unknown): boolean {
   return typeof body === 'function' || Symbol.asyncIterator in Object(body);
 }
 
-/** The Fetch standard refuses this mode exactly when the body's source is a stream. Bun and Deno do not. */
+/**
+ * Returns undefined when the request's body comes from a stream. It finds that out by trying a request mode that the
+ * Fetch standard refuses exactly for such a body. Bun and Deno do not refuse it.
+ */
 function withoutStream(request: Request): Request | undefined {
   try {
     return new Request(request, { method: 'POST', mode: 'no-cors', cache: 'default', signal: null } as RequestInit);

@@ -1,7 +1,7 @@
 /**
- * Why fetch() has rejected. `unsent`: the connection could not be opened, so the instance has seen nothing.
- * `closed`: the instance has closed the connection. `broken`: it failed in another way. In both cases the
- * instance may have seen the request. `caller`: the request itself is wrong.
+ * Why fetch() has rejected. `unsent`: the connection could not be opened, so the instance has seen nothing. `closed`:
+ * the instance has closed the connection. `broken`: it failed in another way. After `closed` and `broken`, the instance
+ * may have seen the request. `caller`: the request itself is wrong.
  */
 export type Failure = 'unsent' | 'closed' | 'broken' | 'caller';
 

@@ -3,9 +3,11 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 /** The signature of the global fetch(). */
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
-/** Read before a program can have replaced it with registry.fetch. */
+/** The platform's fetch(), saved before a program can have replaced it with registry.fetch. */
 const original: Fetch = globalThis.fetch;
-/** Has a value while a replacement of the global fetch() runs for us. */
+/**
+ * Holds a value while we are calling a replacement of the global fetch(), so that a call back into us is recognized.
+ */
 const inReplacement = new AsyncLocalStorage<true>();
 
 /**

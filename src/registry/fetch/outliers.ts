@@ -1,7 +1,9 @@
 import { BoundedMap } from '../../util/bounded-map.ts';
 import type { Call } from '../upstream.ts';
 
-/** Consecutive timeouts and 5xx responses that eject an instance. Sporadic errors should not. */
+/**
+ * The number of consecutive timeouts and 5xx responses that ejects an instance. Sporadic errors should not eject it.
+ */
 const STREAK_MAX = 5;
 /**
  * Maximum number of remembered streaks. A bound is needed because an instance that disappears never ends its streak.
@@ -10,7 +12,7 @@ const STREAKS_MAX = 4096;
 
 /** Outlier detection for instances that accept connections, but time out or answer with 5xx. */
 export class Outliers {
-  /** By the id of the instance, the least recent first. */
+  /** The length of each instance's streak of failures, by instance id, the least recent first. */
   readonly #streaks = new BoundedMap<string, number>(STREAKS_MAX);
 
   /** Ends a call that went well. Returns the length of the streak that this has ended. */
@@ -19,7 +21,9 @@ export class Outliers {
     return this.#take(call);
   }
 
-  /** Ends a call that went badly. A streak outlasts an ejection, so one more failure ejects again. */
+  /**
+   * Ends a call that went badly. The streak is kept after an ejection, so one more failure ejects the instance again.
+   */
   failed(call: Call<unknown>, count = 1): void {
     const streak = this.#take(call) + count;
     this.#streaks.set(call.instance.id, streak);

@@ -6,7 +6,7 @@ export interface ServiceRequest {
   readonly method: string;
   readonly headers: Headers;
   readonly body: Body;
-  /** The call as the platform has read it. */
+  /** The arguments of the call, as the platform has parsed them into a Request. */
   readonly source: Request;
   /** The first argument of fetch(). It is kept because a Request forwards aborts only until it is garbage-collected. */
   readonly input: string | Request;
@@ -46,7 +46,7 @@ export function initOf({ method, headers, body, source, extensions }: ServiceReq
   return { ...unchanged, ...extensions, method, headers, body, duplex: 'half', redirect: 'manual' };
 }
 
-/** The same request, after which its connection is closed. */
+/** Returns the same request, changed so that its connection is closed afterwards. */
 export function withoutKeepAlive(request: ServiceRequest): ServiceRequest {
   const headers = new Headers(request.headers);
   headers.set('connection', 'close');
@@ -57,19 +57,19 @@ export function isIdempotent({ method }: ServiceRequest): boolean {
   return IDEMPOTENT.has(method);
 }
 
-/** A stream can be read only once. */
+/** True when the body is a stream, which can be read and sent only once. */
 export function hasStreamBody({ body }: ServiceRequest): boolean {
   return body !== null && 'getReader' in body;
 }
 
-/** False when the response is for the caller. */
+/** True when the response is a redirect that we must handle, and false when it goes to the caller as it is. */
 export function isRedirect({ source: { redirect } }: ServiceRequest, { status, headers }: Response): boolean {
   return REDIRECTS.has(status) && (redirect === 'error' || (redirect === 'follow' && headers.has('location')));
 }
 
 /**
- * The request that follows a redirect, by the rules of the Fetch standard. `origins` count as that of the
- * request. Throws as fetch() does.
+ * The request that follows a redirect, by the rules of the Fetch standard. A redirect to one of `origins` counts as
+ * same-origin. Throws as fetch() does.
  */
 export function redirected(request: ServiceRequest, response: Response, origins: readonly string[]): ServiceRequest {
   const { method, source } = request;
@@ -91,7 +91,9 @@ export function redirected(request: ServiceRequest, response: Response, origins:
   return { ...request, url, headers, method: 'GET', body: null };
 }
 
-/** undefined unless it is an HTTP URL without credentials, which fetch() refuses. */
+/**
+ * Parses a URL. Returns undefined unless it is an HTTP URL without credentials; fetch() refuses URLs with credentials.
+ */
 export function urlOf(text: string, base?: URL): URL | undefined {
   try {
     const url = new URL(text, base);

@@ -22,7 +22,7 @@ import {
 } from './request.ts';
 import { afterBody, asRedirected, checkIntegrity } from './response.ts';
 
-/** How often one request is sent. More would multiply the load during an outage. */
+/** Maximum number of times that one request is sent. More tries would multiply the load during an outage. */
 export const TRIES_MAX = 3;
 /** The limit of the Fetch standard. */
 export const REDIRECTS_MAX = 20;
@@ -109,7 +109,7 @@ export class ServiceFetch {
         return [response, { instance, origins: [origin, url.origin] }];
       } catch (error) {
         const failure = request.source.signal.aborted ? 'aborted' : failureOf(error);
-        // Many clients implement their timeout as an abort without a reason.
+        // Count an abort as a failure, because many clients implement their timeout as an abort without a reason.
         if (failure === 'aborted') this.#outliers.failed(call);
         else if (failure === 'caller') call.ok();
         else call.failed();
@@ -145,9 +145,12 @@ export class ServiceFetch {
     });
   }
 
-  /** One exchange. Until its body ends, it is aborted by the caller and by the death of the instance. */
+  /**
+   * Sends the request once. Until the response's body has ended, the exchange is aborted when the caller aborts or the
+   * instance's member dies.
+   */
   async #send(request: ServiceRequest, instance: Instance<unknown> | undefined): Promise<Response> {
-    // Not call.signal: that ends with ok(), and the body may still stall afterwards.
+    // Do not use call.signal: it stops watching at ok(), and the body may still stall afterwards.
     const watch = instance && this.#signals.open(instance);
     const controller = watch?.controller ?? new AbortController();
     const abort = (): void => controller.abort(request.source.signal.reason);
@@ -156,7 +159,8 @@ export class ServiceFetch {
       watch?.release();
       request.source.signal.removeEventListener('abort', abort);
     };
-    // Any connection to a shared port may end at the worker that is about to close its idle connections.
+    // Avoid keep-alive while a worker on a shared port drains: any connection to that port may lead to this worker,
+    // which is about to close its idle connections.
     const init = initOf(instance && this.#isPortDraining(instance) ? withoutKeepAlive(request) : request);
     const { result, isWaiting } = dispatched(request.url, async () =>
       globalFetch(request.url.href, { ...init, signal: controller.signal }),
@@ -167,7 +171,8 @@ export class ServiceFetch {
       return response;
     } catch (error) {
       release();
-      // A dead machine does not refuse connections, so its member is declared dead before the connect times out.
+      // A request that was still connecting counts as unsent. A dead machine does not refuse connections, so its member
+      // is declared dead before the connect times out.
       if (controller.signal.aborted && !request.source.signal.aborted && isWaiting()) markUnsent(error);
       throw error;
     }
