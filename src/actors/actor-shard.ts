@@ -82,7 +82,8 @@ export class ActorShard {
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
-      // An alarm that still reads its state has no `interrupt` yet.
+      // Look `interrupt` up only when the grace time ends, because an alarm that is still reading its state has none
+      // yet.
       const { run } = mailbox;
       if (run && this.#alarms && !this.#isClosed)
         this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.run === run && mailbox.interrupt?.());

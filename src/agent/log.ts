@@ -22,12 +22,12 @@ type Fields = Readonly<Record<string, unknown>>;
  * looked.
  */
 export class AgentLogbook implements AgentLog {
-  /** What is printed from now on. */
+  /** The lowest level that is printed. It can be changed at any time. */
   level: LogLevel;
   readonly #print: (line: LogLine) => void;
   readonly #lines: LogLine[] = [];
   readonly #followers = new Set<(line: LogLine) => void>();
-  /** Lines about members in this second, by their text. */
+  /** The number of lines about members in this second, by their text. */
   readonly #alike = new Map<string, number>();
 
   constructor(level: LogLevel, print: (line: LogLine) => void) {
@@ -109,7 +109,7 @@ function isWithin(line: LogLine, level: LogLevel): boolean {
   return RANK[line.level] >= RANK[level];
 }
 
-/** With the fields of pino. */
+/** Formats a line as JSON, with the fields that pino uses. */
 export function jsonLine(line: LogLine): string {
   return JSON.stringify(line);
 }
@@ -138,7 +138,7 @@ export interface LogLine {
   readonly [field: string]: unknown;
 }
 
-/** What the agent wrote to its log. The last 512 lines are kept at level debug, whatever the agent prints. */
+/** What the agent wrote to its log. The last 512 lines are kept at level debug, whichever level the agent prints. */
 export interface AgentLog extends Logger {
   recent(level: LogLevel): readonly LogLine[];
   /** Calls `listener` for each new line; returns a function that ends this. */

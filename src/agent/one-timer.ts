@@ -1,8 +1,8 @@
 import type { Clock } from '../util/clock.ts';
 
-/** What is due within this time runs together, ms. */
+/** The resolution of the timers, ms. Timers that are due within the same tick run together. */
 const TICK_MS = 100;
-/** setTimeout() takes no more than about twice this. */
+/** The longest delay that is passed to setTimeout(), whose limit is about twice this. */
 const TIMER_MS_MAX = 2 ** 30;
 
 /**
@@ -22,7 +22,7 @@ export function withOneTimer(clock: Clock): Clock {
     cancelTimer = clock.after(Math.min(TIMER_MS_MAX, Math.max(0, waitMs)), run);
   };
   const run = (): void => {
-    // A timer may be a part of a ms early.
+    // Add 1 ms, because the system timer may fire a fraction of a ms early.
     const now = Math.floor((clock.now() + 1) / TICK_MS);
     timerTick = Number.POSITIVE_INFINITY;
     const ticks = [...due.keys()].filter((tick) => tick <= now).sort((a, b) => a - b);

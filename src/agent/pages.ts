@@ -12,18 +12,18 @@ const TYPES: Readonly<Record<string, string>> = {
 /** The pages load nothing from other origins and run no inline scripts. */
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/** A file whose name has a hash never changes. */
+/** Matches a file name with a content hash. Such a file never changes. */
 const HASHED = /-[0-9A-Z]{8}\.\w+$/;
 
 /**
- * The files of the dashboard, from memory. They hold no data, so everybody who reaches the agent gets them:
- * the page then asks for a token where one is needed.
+ * The files of the dashboard, from memory. They hold no data, so they are served without a token. The page itself asks
+ * for a token where one is needed.
  */
 export function pageRoutes(folder = fileURLToPath(new URL('../../dist/dashboard/', import.meta.url))): Route[] {
   const files = filesIn(folder).filter((name) => !name.endsWith('.gz'));
   const routes = files.map((name) => pageRoute(folder, name));
   if (routes.length === 0) routes.push(page('/', () => text('The dashboard was not built: run make build.', 404)));
-  // Where Consul has its pages.
+  // Consul serves its UI under these paths.
   for (const path of ['/ui', '/ui/']) routes.push(page(path, () => ({ status: 302, headers: { location: '/' } })));
   return routes;
 }

@@ -21,7 +21,7 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   process.on('SIGINT', leave);
   process.on('SIGTERM', leave);
   process.on('SIGHUP', () => {
-    // A terminal that closes sends the same signal.
+    // SIGHUP usually means reload, but a terminal that closes sends it too.
     if (process.stderr.isTTY && isTerminalGone()) leave('SIGHUP');
     else for (const agent of agents) void agent.reload().catch(() => undefined);
   });
@@ -29,7 +29,7 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   process.stderr.on('error', () => undefined);
   const code = await live(agents, setup, isDev, ending.signal);
   if (code === 0 && ending.signal.aborted && hasLookups()) {
-    // Only the default action of a signal ends a process during a lookup.
+    // End by the signal's default action, because nothing else ends a process during a DNS lookup.
     process.removeAllListeners('SIGTERM');
     process.kill(process.pid, 'SIGTERM');
   }
@@ -53,12 +53,15 @@ async function live(agents: Agent[], setup: AgentSetup, isDev: boolean, ending: 
     await Promise.all(agents.map(({ ended }) => ended));
     return 0;
   } catch {
-    // The log has said why.
+    // The reason has already been logged.
     return 1;
   }
 }
 
-/** A member for trying things out: it is reached from this machine only, and joins no other agent. */
+/**
+ * The setup of a `--dev` member. It is reachable only from this machine, and joins no agent outside its own development
+ * cluster.
+ */
 function devSetup({ version, settings, readAgain }: AgentSetup, name: string, seed?: string): AgentSetup {
   const adapt = (read: AgentSetup['settings']): AgentSetup['settings'] => ({
     ...read,

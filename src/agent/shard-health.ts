@@ -6,7 +6,7 @@ import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 /** Pause between two surveys, ms. It grows with the cluster, because each agent asks every host. */
 const PAUSE_MIN_MS = 5000;
 const PAUSE_PER_MEMBER_MS = 200;
-/** The same while somebody watches the dashboard. */
+/** The pause between two surveys while somebody watches the dashboard, ms. */
 const WATCHED_PAUSE_MS = 1500;
 
 /** Something has happened to shards. `name` is the host, or ''. */
@@ -43,7 +43,7 @@ export class ShardHealth {
   async refresh(): Promise<void> {
     if (this.#clock.now() < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
-    // It rejects only on a member that has stopped or has no maps, and such a member sees no shards.
+    // The call rejects only on a member that has stopped or has no maps, and such a member sees no shards.
     const all = await this.#cluster.admin.shards().catch(() => []);
     this.#dueMs = this.#clock.now() + WATCHED_PAUSE_MS;
     if (this.#cluster.isStopped) return;
@@ -74,7 +74,8 @@ export class ShardHealth {
     }
     const [wasDown, isDown] = [before !== undefined && ownerless(before) > 0, ownerless(now) > 0];
     if (isDown && !wasDown) yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
-    // A takeover may begin and end between two surveys.
+    // Also report a failed host whose shards were never seen down, because a takeover may begin and end between two
+    // surveys.
     if ((wasDown || failed.length > 0) && !isDown) yield { kind: 'available', name: '', text: now.name };
   }
 }

@@ -24,7 +24,7 @@ export class Losses {
   add({ id, reason }: ShardLoss, actors = 0): void {
     const context = this.#context;
     context.counters.statesLost++;
-    // Start no timer during a drain, which reports all its losses once, at its end.
+    // The timer does not report during a drain, because a drain reports all its losses once, at its end.
     if (this.#unreported.size === 0)
       context.after(COLLECT_MS, () => context.record.stage !== STAGE.draining && this.report());
     const lost = this.#unreported.get(reason) ?? { ids: [], actors: 0 };

@@ -106,7 +106,10 @@ export class Simulation {
   /** The checkers that watch events, and those that watch packets. */
   readonly #eventCheckers: Watching<'event'>[] = [];
   readonly #packetCheckers: Watching<'packet'>[] = [];
-  /** The time in the last line of the trace, and its text. Many events happen at the same time. */
+  /**
+   * The time of the trace's last line, and its formatted text. It is cached because many events happen at the same
+   * time.
+   */
   #tracedMs = -1;
   #tracedText = '';
   /** Packets that nodes have sent. */
@@ -287,7 +290,7 @@ export class Simulation {
    */
   acquaint(): void {
     preloadMembers(this.up.map(({ kernels }) => kernels));
-    // An engine with zones has to read them again.
+    // An engine with zones has to read the members' zones again.
     if (this.#hasZones) for (const { driver, engine } of this.up) driver.turn((nowMs) => engine.tableWritten(nowMs));
     this.#agreement.reset();
   }

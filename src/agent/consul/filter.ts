@@ -85,7 +85,9 @@ export class Filter {
     throw this.#unexpected('==, !=, contains, in or is empty');
   }
 
-  /** Applies a test to a field. If the field belongs to the checks of a service, one matching check is enough. */
+  /**
+   * Applies a test to a field. If the field has several values, as with the checks of a service, one match is enough.
+   */
   #on(field: string, test: Test): Test {
     const path = field.split(/\.|\["|"\]\.?/).filter(Boolean);
     this.#paths.push(path);

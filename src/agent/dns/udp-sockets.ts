@@ -4,7 +4,7 @@ import { isIPv6 } from 'node:net';
 import { isLinkLocal } from '../../cluster/input/resolve.ts';
 import { interfaces } from '../../cluster/runtime/advertise.ts';
 
-/** How often a server on all addresses looks for new ones, ms. */
+/** How often a server that listens on all addresses checks the machine for new addresses, ms. */
 const SCAN_MS = 1000;
 
 export interface UdpHandlers {
@@ -41,7 +41,10 @@ export class UdpSockets {
     for (const address of this.#sockets.keys()) this.#unbind(address);
   }
 
-  /** Empty unless the host is a wildcard, and the system lists its addresses. */
+  /**
+   * The machine's addresses, which each get a socket. The list is empty unless the host is a wildcard and the system
+   * lists its addresses.
+   */
   #addresses(): string[] {
     if (this.#host !== '0.0.0.0' && this.#host !== '::') return [];
     return interfaces().flatMap(([name, entries]) =>
@@ -62,7 +65,7 @@ export class UdpSockets {
     if (this.#sockets.has(address)) return;
     const socket = createSocket({ type: isIPv6(address) ? 'udp6' : 'udp4', lookup: keepAddress });
     this.#sockets.set(address, socket);
-    // It listens at once, because it has nothing to look up.
+    // Wait for 'listening' before the bind: the socket emits it at once, because it has no name to look up.
     const isBound = once(socket, 'listening');
     socket.bind(this.#port, address);
     try {
@@ -83,7 +86,7 @@ export class UdpSockets {
   }
 }
 
-/** dgram would look up each address, although it is an IP already. */
+/** A `lookup` that returns its input. By default, dgram would look up each address although it is already an IP. */
 function keepAddress(
   address: string,
   _: unknown,

@@ -1,7 +1,8 @@
 import type { Member } from '../../index.ts';
 import type { Trigger } from './lane.ts';
 
-// What Serf gives to its event handlers: scripts that were written for it run unchanged.
+// The environment and standard input that Serf gives its event handlers, so that scripts written for Serf run
+// unchanged.
 
 /** Variables for a script. Secrets of the agent are not handed on. */
 export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger: Trigger): NodeJS.ProcessEnv {
@@ -43,7 +44,7 @@ function field(value: string): string {
   return value.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }
 
-/** No variable can hold a zero byte. */
+/** Makes a text safe for an environment variable, which cannot hold a zero byte. */
 function text(value: string): string {
   return value.replaceAll('\0', '');
 }

@@ -1,4 +1,4 @@
-/** What a handler can wait for, in Serf's words. */
+/** The member events that a handler can subscribe to, with Serf's names. */
 const MEMBER_EVENTS = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const;
 export type MemberEvent = (typeof MEMBER_EVENTS)[number];
 
@@ -7,14 +7,14 @@ export interface Handler {
   /** The handler as it was configured, for logs and to recognize it after a reload. */
   readonly text: string;
   readonly script: string;
-  /** Whether the script runs for this event. `name`: of a user event. */
+  /** Whether the script runs for this event. `name` is the name of a user event. */
   wants(event: MemberEvent | 'user', name?: string): boolean;
 }
 
 const KNOWN: readonly string[] = [...MEMBER_EVENTS, 'user', '*'];
 export const HANDLER_MEANING = `"script" or "event,event=script" with the events ${MEMBER_EVENTS.join(', ')}, user, user:NAME and *`;
 
-/** The name of a user event keeps its letter case. */
+/** Normalizes the letter case of an event. The name of a user event keeps its case. */
 function toEvent(word: string): string {
   return word.trim().replace(/^[^:]*/, (event) => event.toLowerCase());
 }

@@ -9,7 +9,7 @@ import { toUserEvent } from './user-event.ts';
 
 /** A script that runs longer is killed. */
 const SCRIPT_MS = 60_000;
-/** How often members that were forgotten are looked for, ms. */
+/** How often the agent checks for members that the cluster has forgotten, ms. */
 const FORGOTTEN_MS = 10_000;
 
 interface HandlersLog {
@@ -18,7 +18,7 @@ interface HandlersLog {
 }
 
 /**
- * Runs the operator's scripts when something happens to members, with what Serf gives them. Each handler runs one
+ * Runs the operator's scripts on member events, with the same input that Serf gives its handlers. Each handler runs one
  * process at a time, and events that occur meanwhile wait for its next run. Handlers come from the agent's settings
  * alone: whoever could set one over HTTP could run anything.
  */
@@ -61,7 +61,10 @@ export class Handlers {
     this.#looking = setInterval(() => this.lookForForgotten(), FORGOTTEN_MS).unref();
   }
 
-  /** The cluster forgets members that are long gone, without an event. */
+  /**
+   * Finds the members that the cluster has forgotten. It forgets long-gone members without an event, so this has to
+   * poll.
+   */
   lookForForgotten(): void {
     if (this.#isClosed || this.#cluster.isStopped) return;
     const all = this.#cluster.members({ all: true });
@@ -70,7 +73,7 @@ export class Handlers {
     this.#gone = all.filter(({ status }) => status === 'dead' || status === 'left');
   }
 
-  /** A broadcast, also one that this agent has sent itself. */
+  /** Runs the handlers for a broadcast, including one that this agent has sent itself. */
   broadcast(data: Uint8Array): void {
     const event = toUserEvent(data);
     for (const lane of this.#lanes) {
@@ -85,7 +88,7 @@ export class Handlers {
     }
   }
 
-  /** Starts no script any more, waits for those that run, and kills them at the deadline. */
+  /** Stops starting scripts, waits for the running ones, and kills them at the deadline. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#looking);

@@ -2,7 +2,7 @@ import type { Member } from '../../index.ts';
 import type { Handler, MemberEvent } from './handler.ts';
 import type { UserEvent } from './user-event.ts';
 
-/** User events that wait for one handler. */
+/** Maximum number of user events that wait for one handler. */
 export const USER_EVENTS_MAX = 1024;
 
 /** What one run of a script is about. */
@@ -35,12 +35,12 @@ export class Lane {
       this.#changes = new Map();
       this.#waiting.push(this.#changes);
     }
-    // The latest event goes to the end.
+    // Delete the entry first, so that the latest event goes to the end of the map's order.
     this.#changes.delete(member.name);
     this.#changes.set(member.name, { event, member });
   }
 
-  /** False when too many wait: then this one is dropped. */
+  /** Queues a user event. Returns false, and drops the event, when too many are waiting. */
   addUser(event: UserEvent): boolean {
     if (this.#users >= USER_EVENTS_MAX) return false;
     this.#users++;

@@ -1,6 +1,6 @@
 import type { HttpRequest, HttpResponse, Route } from './port.ts';
 
-/** A refusal. Its text is the answer, and says what to do. */
+/** An error that refuses a request. Its message becomes the response's body, and says what to do. */
 export class HttpError extends Error {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -30,7 +30,7 @@ async function* lines(items: AsyncIterable<unknown>): AsyncGenerator<string> {
   for await (const item of items) yield `${JSON.stringify(item)}\n`;
 }
 
-/** Rejects also when the route throws at once. */
+/** Runs a route. If the route throws synchronously, the returned promise rejects. */
 export function answerOf(route: Route, request: HttpRequest): Promise<HttpResponse> {
   try {
     return Promise.resolve(route.handle(request));

@@ -31,7 +31,10 @@ export class Caller {
     this.onGone();
   }
 
-  /** Passes its own reason, because creating the default error takes longer than answering a small request. */
+  /**
+   * Aborts the signal with a reason of our own, because creating the default error takes longer than answering a small
+   * request.
+   */
   #abort(): void {
     this.#gone?.abort('the client has gone');
   }

@@ -4,7 +4,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { readBytes } from '../input/text.ts';
 import type { Certificate, ServerFace } from './server-face.ts';
 
-/** How often the files are looked at, ms. Certificates are renewed weeks before they end. */
+/** How often the certificate's files are checked for changes, ms. Certificates are renewed weeks before they expire. */
 const LOOK_MS = 30_000;
 
 /** Lets a server use another certificate when its files have changed. Open connections stay. */

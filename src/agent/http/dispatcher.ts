@@ -9,17 +9,17 @@ import { Router } from './router.ts';
 export interface Exchange {
   /** Runs the route. Never rejects. */
   run(body: Uint8Array, caller: Caller): Promise<HttpResponse>;
-  /** The answer was sent, or the client has gone. To be called once. */
+  /** Call this once, when the answer was sent or the client has disconnected. */
   end(): void;
 }
 
-/** A viewer that may connect. */
+/** The permission for a viewer (a WebSocket client) to connect. */
 export interface Admission {
   readonly channel: Channel;
   readonly query: URLSearchParams;
-  /** Protocol to agree on; '' when the viewer named none. */
+  /** The WebSocket subprotocol to accept; '' when the viewer named none. */
   readonly protocol: string;
-  /** The viewer has gone. To be called once. */
+  /** Call this once, when the viewer has disconnected. */
   end(): void;
 }
 
@@ -39,7 +39,7 @@ export class Dispatcher {
   readonly #router: Router;
   readonly #gate: Gate;
   readonly #onFault: DispatcherSetup['onFault'];
-  /** Requests and viewers under way, by address. Those of this machine are not counted. */
+  /** The number of open requests and viewers, by address. Those of this machine are not counted. */
   readonly #busy = new Map<string, number>();
 
   constructor({ routes, channels, gate, limits, onFault }: DispatcherSetup) {
@@ -140,7 +140,10 @@ export function tooSlow(ms: number): HttpError {
   return new HttpError(408, `A request has to arrive within ${ms / 1000} s.`);
 }
 
-/** `node:http` looks at the size itself; uWebSockets.js takes what fits into one read from the socket. */
+/**
+ * Splits the request's target into path and query, and checks the size of the head. `node:http` checks that size
+ * itself, but uWebSockets.js accepts whatever fits into one read from the socket.
+ */
 function split({ target, headers }: RequestHead): { path: string; query: string } {
   let bytes = target.length;
   for (const [name, value] of Object.entries(headers)) bytes += name.length + value.length;

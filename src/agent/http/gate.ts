@@ -5,13 +5,13 @@ import type { HttpRequest, Route } from './port.ts';
 
 /** The access rules. All authorization logic is in this file. */
 export interface Access {
-  /** Two at a time, so that clients can change from the old one to the new one. */
+  /** The valid tokens. Two can be valid at once, so that clients can change from the old token to the new one. */
   readonly tokens?: readonly string[] | undefined;
   /** Names of this machine that a browser may use beside `localhost` and IP addresses. */
   readonly hostNames?: readonly string[] | undefined;
   /** A proxy on this machine forwards requests, so no TCP request counts as local. */
   readonly isBehindProxy?: boolean | undefined;
-  /** Others with a token may also change things. */
+  /** True when clients on other machines may also write, if they have a token. */
   readonly allowsRemoteWrite?: boolean | undefined;
 }
 
@@ -22,20 +22,22 @@ export interface RequestHead {
   readonly target: string;
   /** Names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** It came over the agent's unix socket. */
+  /** True when the request came over the agent's unix socket. */
   readonly isLocalSocket: boolean;
   /** IP address of the client. '' when it is not known, as for a client that has gone. */
   readonly remote: string;
 }
 
 /**
- * A browser cannot set headers on a WebSocket, but it can name protocols: this one, and one that carries the
- * token.
+ * The WebSocket subprotocol of viewers. A browser cannot set headers on a WebSocket, so it requests this subprotocol
+ * and a second one that carries the token.
  */
 export const VIEWER_PROTOCOL = 'hearsay';
 const TOKEN_PROTOCOL = 'token.';
 
-/** A proxy adds these. Its requests come from anywhere, although it runs on this machine. */
+/**
+ * Headers that a proxy adds. A request with one of them may come from anywhere, even if the proxy runs on this machine.
+ */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
 
 const SEND_TOKEN = 'Send one in the header "Authorization: Bearer TOKEN".';
@@ -67,7 +69,10 @@ export class Gate {
     return ip && isLoopback(ip) ? 'loopback' : 'network';
   }
 
-  /** Address of the client, for limits. A proxy appends it to what the client claims. */
+  /**
+   * The client's address, for the limits per address. A proxy appends the real address to the list that the client has
+   * sent.
+   */
   clientOf({ remote, headers }: RequestHead): string {
     if (!this.#access.isBehindProxy) return remote;
     return headers['x-forwarded-for']?.split(',').at(-1)?.trim() || remote;
@@ -76,8 +81,8 @@ export class Gate {
   /** Throws an HttpError when the request is not authorized. */
   check(head: RequestHead, from: HttpRequest['from'], access: Route['access']): void {
     if (access === 'open' || from === 'socket') return;
-    // As in Consul without ACLs, a token that is left in a client's settings does no harm, and gives no
-    // right.
+    // If the agent has no tokens, ignore the client's. As in Consul without ACLs, a token left in a client's settings
+    // then does no harm and grants nothing.
     const token = this.#tokens.length > 0 ? tokenOf(head.headers) : undefined;
     if (token === undefined) this.#checkWithoutToken(head, from, access);
     else if (!this.#isValid(token)) throw unauthorized(`This token is not valid. ${this.#whereTokensAre()}`);

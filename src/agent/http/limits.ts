@@ -2,15 +2,15 @@
 export interface HttpLimits {
   readonly bodyBytes: number;
   /**
-   * Connections over TCP. The unix socket has as many of its own, so operators get through when unknown clients fill
-   * these.
+   * Maximum number of TCP connections. The unix socket has a separate limit of the same size, so operators still get
+   * through when unknown clients use up the TCP connections.
    */
   readonly connections: number;
-  /** Requests and viewers under way from one other machine. */
+  /** Maximum number of open requests and viewers from one remote machine. */
   readonly perAddress: number;
   /** Time for a whole request to arrive, ms. */
   readonly requestMs: number;
-  /** A client that takes nothing of its answer for this long is disconnected, ms. */
+  /** A client that reads nothing of its answer for this long is disconnected, ms. */
   readonly stallMs: number;
   /** Maximum number of bytes that are buffered for a slow viewer. Further messages are dropped. */
   readonly viewerBytes: number;
@@ -29,5 +29,5 @@ export const HTTP_LIMITS: HttpLimits = {
 export const HEADER_BYTES = 16 << 10;
 /** Bytes of one message that a viewer sends. */
 export const VIEWER_MESSAGE_BYTES = 4 << 10;
-/** A viewer that does not answer for this long is gone, s. uWebSockets.js wants a multiple of 4. */
+/** A viewer that does not answer for this long is disconnected, s. uWebSockets.js requires a multiple of 4. */
 export const VIEWER_IDLE_S = 60;

@@ -15,9 +15,9 @@ import { UwsServer } from './uws-server.ts';
 export interface ListenOptions {
   /** Path of the unix socket. */
   readonly socket?: string;
-  /** The first free one of these is taken; port 0 takes any. */
+  /** The addresses to try. The server listens on the first one that is free; port 0 means any free port. */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
-  /** Each of these is taken too, if it is free. */
+  /** Additional addresses. The server also listens on each of these that is free. */
   readonly alsoAt?: readonly { readonly host: string; readonly port: number }[];
   readonly routes: readonly Route[];
   readonly channels?: readonly Channel[];
@@ -33,8 +33,8 @@ export interface ListenOptions {
 }
 
 /**
- * Starts the agent's HTTP server. Rejects with ERR_CONFIG_INVALID when the address is open to others and
- * nothing protects it, and with ERR_BIND_FAILED.
+ * Starts the agent's HTTP server. Rejects with ERR_CONFIG_INVALID when the address is reachable from other machines
+ * without protection, and with ERR_BIND_FAILED.
  */
 export async function listen(options: ListenOptions): Promise<HttpServer> {
   const { socket, addresses, routes, channels = [], access = {}, certificate, onFault = () => undefined } = options;
@@ -92,7 +92,7 @@ export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, '
   );
 }
 
-/** Rejects when another process has the only address that may be taken. */
+/** Rejects when only one address is allowed and another process already listens on it. */
 export async function refuseTaken(addresses: ListenOptions['addresses']): Promise<void> {
   const [only] = addresses;
   if (!only || addresses.length > 1) return;

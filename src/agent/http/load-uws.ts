@@ -1,6 +1,9 @@
 import { createRequire } from 'node:module';
 
-/** The part of uWebSockets.js that we use. It is not installed where this is compiled. */
+/**
+ * The part of uWebSockets.js that we use. Its types are declared here, because the package is not installed when
+ * hearsay is compiled.
+ */
 export interface Uws {
   App(): UwsApp;
   SSLApp(options: { key_file_name: string; cert_file_name: string }): UwsApp;
@@ -20,7 +23,7 @@ export interface UwsApp {
   close(): UwsApp;
 }
 
-/** Lives as long as the callback that it was given to. */
+/** A request of uWebSockets.js. It is valid only during the callback that receives it. */
 export interface UwsRequest {
   getMethod(): string;
   getUrl(): string;
@@ -28,7 +31,7 @@ export interface UwsRequest {
   forEach(callback: (name: string, value: string) => void): void;
 }
 
-/** Lives until it is answered or aborted. */
+/** A response of uWebSockets.js. It is valid until it is ended or aborted. */
 export interface UwsResponse {
   writeStatus(status: string): UwsResponse;
   writeHeader(name: string, value: string): UwsResponse;

@@ -21,12 +21,10 @@ import type { HttpResponse, Viewer } from './port.ts';
 import type { Certificate, Endpoint, ServerFace } from './server-face.ts';
 
 const EMPTY = new Uint8Array(0);
-/**
- * Connections that wait to be accepted: a thousand viewers come back at once when their agent starts again.
- */
+/** The listen backlog. It is large because a thousand viewers may reconnect at once when their agent restarts. */
 const BACKLOG = 4096;
 
-/** `node:http` with `ws`: serves wherever Node runs. */
+/** The HTTP server built on `node:http` and `ws`, which works wherever Node runs. */
 export class NodeServer implements ServerFace {
   readonly kind = 'node';
   readonly #dispatcher: Dispatcher;
@@ -62,7 +60,7 @@ export class NodeServer implements ServerFace {
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: limits.requestMs,
       requestTimeout: limits.requestMs,
-      // Each check wakes the process, also when nobody is connected.
+      // Check rarely, because each check wakes the process even when nobody is connected.
       connectionsCheckingInterval: limits.requestMs / 2,
       keepAliveTimeout: 10_000,
     };
@@ -100,7 +98,8 @@ export class NodeServer implements ServerFace {
   publish(path: string, text: string): void {
     const viewers = this.#viewers.get(path);
     if (!viewers?.size) return;
-    // One frame for all, in one write each: a thousand viewers get it in half the time that ws needs.
+    // Encode the frame once and write it to each socket directly. A thousand viewers then get it in half the time that
+    // ws needs.
     const frame = textFrame(text);
     for (const [viewer, socket] of viewers) if (this.#isWritable(viewer)) socket.write(frame);
   }
@@ -234,7 +233,7 @@ function headOf({ method = '', url = '', headers, socket }: IncomingMessage, isL
   };
 }
 
-/** A whole message of text as a WebSocket sends it (RFC 6455, 5.2). */
+/** Encodes a text message as a single WebSocket frame (RFC 6455, 5.2). */
 function textFrame(text: string): Buffer {
   const length = Buffer.byteLength(text);
   const head = length < 126 ? 2 : length < 65_536 ? 4 : 10;
@@ -261,7 +260,7 @@ function writeAndDrain(response: ServerResponse, piece: string | Uint8Array, sta
   });
 }
 
-/** For a socket that Node has handed over together with its request. */
+/** Serializes an HTTP response, for a raw socket that Node has handed over together with its request. */
 function rawAnswer(answer: HttpResponse): string {
   const { status, headers, body } = outgoing(answer);
   const lines = Object.entries({ ...headers, 'content-length': (body as Uint8Array).length, connection: 'close' });

@@ -63,7 +63,7 @@ export interface Viewer {
   close(code: number, reason: string): void;
 }
 
-/** Viewers that connect to one path. All of them get what publish() sends. */
+/** The viewers that connect to one path. All of them get what publish() sends. */
 export interface Channel {
   readonly path: string;
   opened(viewer: Viewer, query: URLSearchParams): void;
@@ -72,7 +72,7 @@ export interface Channel {
 }
 
 export interface HttpServer {
-  /** Which one serves, and why: 'uws' or 'node'. */
+  /** Which server is in use: 'uws' or 'node'. `reason` says why. */
   readonly kind: 'uws' | 'node';
   readonly reason: string;
   /** `http://127.0.0.1:7380`, `unix:/run/hearsay/agent.sock`. */
@@ -84,9 +84,12 @@ export interface HttpServer {
   publish(path: string, text: string): void;
   /** How many viewers a path has. */
   viewers(path: string): number;
-  /** Only these tokens count from now on. */
+  /** Replaces the valid tokens. */
   replaceTokens(tokens: readonly string[]): void;
-  /** Uses another certificate when its files have changed. True when they have; throws when it is wrong. */
+  /**
+   * Reloads the certificate if its files have changed, and returns true if so. Throws when the new certificate is
+   * unusable.
+   */
   renewCertificate(): boolean;
   /** Takes no new requests, and lets running ones end until the deadline. */
   close(deadlineMs: number): Promise<void>;

@@ -23,7 +23,7 @@ export function parameter<T>(
   return value;
 }
 
-/** In ms. */
+/** Reads a query parameter that is a duration, in ms. */
 export function durationOf(query: URLSearchParams, name: string): number | undefined {
   return parameter(query, name, 'a duration with a unit, such as 30s', parseDuration);
 }
@@ -32,7 +32,9 @@ export function choiceOf<T extends string>(query: URLSearchParams, name: string,
   return parameter(query, name, `one of ${all.join(', ')}`, (text) => parseChoice(text, all));
 }
 
-/** The body of a request as JSON. The message of a refusal repeats none of it, because it may hold a key. */
+/**
+ * The body of a request as JSON. An error's message quotes nothing of the body, because it may hold an encryption key.
+ */
 export function bodyOf({ body }: Pick<HttpRequest, 'body'>): unknown {
   try {
     return JSON.parse(decodeText('body', body).text);

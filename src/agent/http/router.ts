@@ -14,9 +14,12 @@ interface Entry {
 
 /** The table of routes. */
 export class Router {
-  /** Routes by the number of parts of their paths. Those with fewer named parts come first. */
+  /** The routes, by the number of segments in their paths. Routes with fewer parameters come first. */
   readonly #entries = new Map<number, Entry[]>();
-  /** Routes whose last part takes the rest of the path, when no route has as many parts as the path. */
+  /**
+   * The routes whose last parameter takes the rest of the path. They are tried when no route has the same number of
+   * segments as the path.
+   */
   readonly #open: Entry[] = [];
   readonly #paths: readonly string[];
 
@@ -31,7 +34,7 @@ export class Router {
       entries.sort((a, b) => named(a.parts) - named(b.parts));
       if (!isOpen) this.#entries.set(parts.length, entries);
     }
-    // Clients of Consul do not escape the slashes in an id.
+    // A final parameter may span several segments, because Consul's clients do not escape the slashes in an id.
     this.#open.push(...[...this.#entries.values()].flat().filter(({ parts }) => parts.at(-1)?.startsWith(':')));
     this.#paths = [...new Set(routes.map(({ path }) => path))];
   }

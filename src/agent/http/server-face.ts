@@ -11,7 +11,7 @@ export interface Certificate {
   readonly keyFile: string;
 }
 
-/** What the two servers have in common, beneath what the agent sees of them. */
+/** The low-level interface that both servers implement, and on which the agent's HttpServer is built. */
 export interface ServerFace extends Pick<HttpServer, 'kind' | 'publish' | 'viewers' | 'close'> {
   /** Resolves with the port; rejects when the address is taken. To be called for each address. */
   listen(endpoint: Endpoint): Promise<number>;

@@ -11,20 +11,22 @@ import { outgoing, pump } from './outgoing.ts';
 import type { Channel, HttpResponse, Viewer } from './port.ts';
 import type { Endpoint, ServerFace } from './server-face.ts';
 
-/** Bodies up to this size are copied into the socket; of larger ones only what the client takes. */
+/**
+ * Bodies up to this size are copied into the socket at once. Larger ones are written only as fast as the client reads.
+ */
 const COPY_BYTES = 64 << 10;
 
 /**
- * What belongs to one viewer. uWebSockets.js copies its properties to the socket, where they would hide methods of the
- * same name: so it has only one property.
+ * The user data of a viewer's WebSocket. It has only one property, because uWebSockets.js copies its properties to the
+ * socket, where they would hide methods of the same name.
  */
 interface ViewerData {
   readonly seat: { readonly admission: Admission; viewer?: Viewer };
 }
 
 /**
- * uWebSockets.js. It aborts the process when a response is deferred without an abort handler, or is written after the
- * client has disconnected. Each request's Client guards against both.
+ * The HTTP server built on uWebSockets.js. That library aborts the process when a response is deferred without an abort
+ * handler, or is written after the client has disconnected. Each request's Client guards against both.
  */
 export class UwsServer implements ServerFace {
   readonly kind = 'uws';
@@ -49,7 +51,8 @@ export class UwsServer implements ServerFace {
       this.#listening.push(socket);
       return 'path' in endpoint ? 0 : this.#uws.us_socket_local_port(socket);
     }
-    // uWebSockets.js does not share a port that the system has chosen, which renewCertificate() needs.
+    // Choose the free port ourselves. renewCertificate() needs a shared port, and uWebSockets.js does not share one
+    // that the system has chosen.
     const port = endpoint.port || (await freePort(endpoint.host));
     const fixed = { ...endpoint, port };
     this.#secure.set(fixed, this.#open(fixed));
@@ -188,7 +191,7 @@ export class UwsServer implements ServerFace {
   }
 }
 
-/** One request, for as long as uWebSockets.js lets us touch it. */
+/** Wraps one request, and tracks whether uWebSockets.js still allows access to its response. */
 class Client {
   readonly caller = new Caller();
   readonly #response: UwsResponse;
@@ -272,11 +275,11 @@ class Client {
     if (!this.#isOver) this.#response.cork(() => this.#endWith(() => this.#response.end()));
   }
 
-  /** Resolves when the client has taken enough of it. */
+  /** Writes a piece, and resolves when the client has read enough for the next one. */
   #writePiece(piece: string | Uint8Array): Promise<void> {
     let isWritable = true;
     this.#response.cork(() => {
-      // A piece without bytes would mean the end.
+      // Skip an empty piece, because it would end the chunked response.
       if (piece.length > 0) isWritable = this.#response.write(piece);
     });
     if (isWritable) return Promise.resolve();

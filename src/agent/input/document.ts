@@ -53,7 +53,7 @@ class DocumentReader {
       throw mistake(this.#input, 1, 'this looks like YAML; only JSON and HCL are read');
     try {
       const root = /\.jsonc?$/i.test(name) || /^([[{]|"[^"]*"\s*(:|$))/.test(first) ? parseJson(text) : parseHcl(text);
-      // valueOf() refuses damage within a value. In a comment it changes nothing.
+      // Only warn here: valueOf() refuses invalid bytes inside a value, and inside a comment they do no harm.
       if (isDamaged) this.#warn(`${name}:${this.lineOf({ offset: text.indexOf('\ufffd') })}: ${NOT_UTF8}`);
       return root;
     } catch (error) {

@@ -8,7 +8,7 @@ const WORD = /[\p{L}_][\p{L}\p{N}_.-]*/uy;
 const NUMBER = /-?(?:0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?)(?![\w.])/iy;
 const HEREDOC = /<<(-?)([\p{L}\p{N}_]+)[ \t]*\n/uy;
 const ESCAPE = /\\(?:([abfnrtv\\"])|u([\da-fA-F]{4})|U(00(?:0[\da-fA-F]|10)[\da-fA-F]{4}))/y;
-/** Go escapes a non-ASCII character as several of these, one for each byte of its UTF-8. */
+/** Matches a run of byte escapes. Go writes a non-ASCII character as one escape for each byte of its UTF-8. */
 const BYTE_ESCAPES = /(?:\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2}))+/y;
 const ESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 
@@ -31,7 +31,7 @@ class HclParser {
     return { type: 'object', offset: 0, members };
   }
 
-  /** Up to a closing brace or the end of the text. */
+  /** Parses members up to a closing brace or the end of the text. */
   #members(depth: number): SyntaxMember[] {
     const members: SyntaxMember[] = [];
     while (this.#peek() !== '}' && this.#peek() !== '') {
@@ -86,7 +86,7 @@ class HclParser {
     return items;
   }
 
-  /** Within `${...}` everything stays as it is written, also quotes and line ends. */
+  /** Parses a string. Within `${...}` everything is kept as written, including quotes and line ends. */
   #string(): string {
     const offset = this.#at++;
     let value = '';
@@ -116,7 +116,10 @@ class HclParser {
     return String.fromCodePoint(Number.parseInt(short ?? (long as string), 16));
   }
 
-  /** With `<<-`, the lines lose the indentation of the closing word, or else that of the least indented. */
+  /**
+   * Parses a heredoc. With `<<-`, the indentation of the closing marker is removed from each line, or else that of the
+   * least indented line.
+   */
   #heredoc(): string {
     const offset = this.#at;
     const [, dash, word] = this.#match(HEREDOC) ?? [];

@@ -3,7 +3,10 @@ import { parseList } from '../../util/parse.ts';
 import { firstStatement, readDocument } from './document.ts';
 import { InputError, mistake, NOT_UTF8, type Text, type Warn } from './text.ts';
 
-/** When a line has several words, a word shorter than this is prose, and must not become a guessable token. */
+/**
+ * The minimum length of a token on a line with several words. A shorter word there is probably prose, and must not
+ * become a guessable token.
+ */
 const TOKEN_CHARACTERS_MIN = 16;
 
 /** The lines without their comments, which begin with `#` at the start of a line or after a space. */
@@ -32,7 +35,7 @@ export function tokensIn(input: Text, warn: Warn): string[] {
 export function keysIn(input: Text, warn: Warn): string[] {
   const isJson = /^[["{]/.test(firstStatement(input));
   const keys = isJson ? [readDocument(input, warn)].flat() : statements(input).flatMap(parseList);
-  // Format 1 is the bare list. A later one is an object that names its number.
+  // A keys file of format 1 is a bare list. A later format is an object with a `format` number.
   const { format } = Object(keys[0]) as { readonly format?: unknown };
   if (typeof format === 'number' && format > 1)
     throw new InputError(`${input.name} is from a newer version of hearsay (format ${format}; this version reads 1)`);

@@ -10,14 +10,20 @@ export interface SyntaxMember {
   readonly key: string;
   readonly offset: number;
   readonly value: Syntax;
-  /** A block, object or list of HCL. Several of one name form a list; otherwise the last one counts. */
+  /**
+   * True for a block, object or list of HCL. Repeating such a member under one name forms a list; for other members,
+   * the last one wins.
+   */
   readonly appends: boolean;
 }
 
-/** Levels of lists and objects. Definitions need five; the bound keeps recursion off the end of the stack. */
+/** The maximum nesting of lists and objects. Definitions need five levels, and the limit prevents a stack overflow. */
 export const DEPTH_MAX = 32;
 
-/** HCL, and JSON that was converted from it, may write one object as a list of its parts. */
+/**
+ * Merges a list of objects into one object. HCL, and JSON that was converted from it, may write an object as a list of
+ * its parts.
+ */
 export function joinedObject(value: unknown): unknown {
   return Array.isArray(value) && value.every(isRecord) ? Object.fromEntries(value.flatMap(Object.entries)) : value;
 }
@@ -32,8 +38,8 @@ export class SyntaxFault extends Error {
 }
 
 /**
- * A number keeps its spelling, as text, where converting it would change it: the version `1.10`, the mode
- * `0660`. Whatever expects a number reads its text too.
+ * A number keeps its spelling, as text, where converting it would change it: the version `1.10`, the mode `0660`. Code
+ * that expects a number also accepts such a text.
  */
 export function numeral(offset: number, spelling: string): Syntax {
   const number = Number(spelling);

@@ -30,7 +30,7 @@ export function decodeText(name: string, bytes: Uint8Array): Text {
   if (bytes.length > FILE_BYTES_MAX)
     throw new InputError(`${name} is larger than ${FILE_BYTES_MAX / 2 ** 20} MiB; split it into several files`);
   const [first, second] = bytes;
-  // Without a mark, the zero byte of the first ASCII character gives UTF-16 away.
+  // Without a byte order mark, UTF-16 is recognized by the zero byte of the first ASCII character.
   const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
   const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined);
   if (!isLittle && !isBig) return { name, text: tidy(Buffer.from(bytes).toString()), isDamaged: !isUtf8(bytes) };
@@ -55,7 +55,10 @@ export function readBytes(path: string): Buffer {
   return bytes;
 }
 
-/** At most one byte above the limit. A pipe or a device does not report its size. */
+/**
+ * Reads a file up to one byte beyond the size limit. It cannot check the size first, because a pipe or a device does
+ * not report one.
+ */
 function readStart(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);
   let file: number | undefined;
@@ -74,7 +77,10 @@ function readStart(path: string): Buffer {
   }
 }
 
-/** Reads standard input to its end, be it a file, a slow pipe or a terminal, or beyond `bytesMax`. */
+/**
+ * Reads standard input, which may be a file, a slow pipe or a terminal. It stops at the end, or once it has more than
+ * `bytesMax`.
+ */
 async function readStandardInput(bytesMax: number): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let length = 0;
@@ -99,12 +105,17 @@ export async function readTextOrInput(path: string): Promise<Text> {
   return path === '-' ? decodeText('standard input', await readStandardInput(FILE_BYTES_MAX)) : readText(path);
 }
 
-/** A flag or variable without the byte order mark and line ends that come with a value from a file. */
+/**
+ * Removes the byte order mark and line ends from a flag or variable. They appear when its value was read from a file.
+ */
 export function withoutLineEnds(text: string): string {
   return text.replace(/^[\ufeff\r\n]+|[\r\n]+$/g, '');
 }
 
-/** The value of an environment variable. An empty one is unset: that is how a container says it has none. */
+/**
+ * The value of an environment variable. An empty variable counts as unset, because that is how container setups express
+ * a missing value.
+ */
 export function variable(name: string, env: NodeJS.ProcessEnv = process.env): string | undefined {
   const text = env[name] ?? '';
   return text.trim() === '' ? undefined : withoutLineEnds(text);
@@ -115,7 +126,7 @@ export function mistake({ name }: Pick<Text, 'name'>, line: number, why: string)
   return new InputError(`${name}:${line}: ${why}`);
 }
 
-/** Variables that are no settings: those of the commands, and that of the library. */
+/** The environment variables that are not agent settings, but are read by the commands or by the library. */
 export const COMMAND_VARIABLES = [
   'HEARSAY_AGENT',
   'HEARSAY_HTTP_ADDR',

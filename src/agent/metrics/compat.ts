@@ -2,7 +2,10 @@ import type { ClusterStats } from '../../index.ts';
 import { counter, gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
 
-/** Programs whose dashboards and alerts can go on when hearsay takes their place. */
+/**
+ * Programs whose metric names hearsay can emit, so that their dashboards and alerts keep working when hearsay replaces
+ * them.
+ */
 export const COMPAT_NAMES = ['consul', 'nomad', 'mimir', 'loki', 'alertmanager'] as const;
 export type CompatName = (typeof COMPAT_NAMES)[number];
 

@@ -57,12 +57,14 @@ export function metricsRoutes(context: AgentContext): Route[] {
   ];
 }
 
-/** Prometheus asks for OpenMetrics first and for text next. */
+/**
+ * True when the client wants the text format. Prometheus lists OpenMetrics first in its Accept header, and text second.
+ */
 function wantsText({ query, headers }: HttpRequest): boolean {
   return query.get('format')?.toLowerCase() === 'prometheus' || /openmetrics|text\/plain/.test(headers['accept'] ?? '');
 }
 
-/** The process under the names that all of Prometheus' client libraries use. */
+/** The metrics of the process, under the names that all of Prometheus' client libraries use. */
 function agentMetrics({ version, startedAt }: AgentContext): Metric[] {
   const { user, system } = process.cpuUsage();
   return [

@@ -2,9 +2,15 @@ import { gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
 import type { ServiceState } from '../services/service-health.ts';
 
-/** Services with series of their own. Any member can invent services, so those that are down come first. */
+/**
+ * Maximum number of services that get their own metric series. Any member can register arbitrarily many, so services
+ * that are down take priority.
+ */
 const SERVICES_MAX = 1000;
-/** Not `service`, which Kubernetes' service discovery gives to every target. */
+/**
+ * The label for a service's name. It is not `service`, because Kubernetes' service discovery adds that label to every
+ * target.
+ */
 const LABEL = 'service_name';
 
 export function serviceMetrics(all: readonly ServiceState[]): Metric[] {

@@ -4,7 +4,7 @@ import { AgentClient } from '../client.ts';
 import type { Settings } from '../settings/table.ts';
 import { findAgents } from '../system/places.ts';
 
-/** Whom the agent joins. */
+/** The members through which the agent joins at its start. */
 export interface FirstMembers {
   /** Addresses and host names. MemberFinder knows the other ways to find members. */
   readonly seeds: readonly string[];

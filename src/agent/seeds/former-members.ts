@@ -5,23 +5,27 @@ import type { Cluster, Member } from '../../index.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 const MEMBERS_FORMAT = 1;
-/** Few are needed, because one member that answers is enough. */
+/** Maximum number of members that are remembered. A few suffice, because only one of them has to answer. */
 export const REMEMBERED_MAX = 8;
 
 type Entry = readonly [name: string, address: string];
 
 /**
- * Remembers some members for the next start. Nobody looks for an agent that has left, and the others look for a failed
- * one ever more rarely, so a restarted agent without a live seed would take itself for the first of a new cluster.
+ * Remembers some members for the next start. The other members do not look for an agent that has left, and look for a
+ * failed one less and less often. Without this list, a restarted agent with no live seed would therefore start a new
+ * cluster.
  */
 export class FormerMembers implements Source {
   readonly text = 'the members of the last run';
   readonly #cluster: Cluster;
-  /** The settings that choose the cluster. With other ones, the agent is meant for another cluster. */
+  /**
+   * The settings that select the cluster. If they differ from the saved ones, the agent is meant for another cluster,
+   * and the saved members do not apply.
+   */
   readonly #seeds: string;
   /** Addresses by name. */
   #remembered = new Map<string, string>();
-  /** The members of the last run, until the agent is in a cluster again. */
+  /** The members of the last run, which the agent looks for until it is in a cluster again. */
   #sought: readonly Entry[] = [];
   #hasAsked = false;
   #file: SavedFile | undefined;
@@ -54,7 +58,8 @@ export class FormerMembers implements Source {
    * cluster by now.
    */
   async find(): Promise<string[]> {
-    // The first attempt asks in any case: a seed may have restarted too, and know nobody either.
+    // Always ask the former members on the first attempt, even after a successful join: the seed may have restarted
+    // too, and know nobody else.
     if (this.#hasAsked && this.#cluster.members().length > 1) this.#sought = [];
     this.#hasAsked = true;
     const absent = this.#sought.filter(([name]) => this.#cluster.member(name)?.status !== 'alive');
@@ -62,14 +67,17 @@ export class FormerMembers implements Source {
     return absent.filter((_, i) => pings[i]?.status === 'fulfilled').map(([, address]) => address);
   }
 
-  /** The agent leaves its cluster for good. */
+  /** Forgets the remembered members, because the agent leaves its cluster for good. */
   forget(): void {
     this.#remembered.clear();
     this.#file?.changed();
     this.#file = undefined;
   }
 
-  /** Failed members fill up the list, because an agent that is cut off sees all as failed. */
+  /**
+   * Chooses the members to remember. Failed members fill any remaining places, because an agent that is cut off sees
+   * all members as failed.
+   */
   #choose(): void {
     if (!this.#file || this.#cluster.isStopped) return;
     const others = this.#cluster.members({ all: true }).filter(({ isSelf, status }) => !isSelf && status !== 'left');

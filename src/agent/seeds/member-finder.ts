@@ -3,11 +3,12 @@ import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
 
 /**
- * Pauses between attempts, ms: the first, doubled until somebody was found, and the usual one from then on.
+ * The pauses between attempts, ms. The first pause doubles until a member is found, and from then on the second value
+ * applies.
  */
 const FIRST_PAUSE_MS = 1000;
 const PAUSE_MS = 60_000;
-/** Addresses to join through at a time. One member knows all others. */
+/** Maximum number of addresses per join. A few suffice, because one member knows all others. */
 const ADDRESSES_PER_JOIN = 5;
 
 interface FinderLog {
@@ -16,9 +17,9 @@ interface FinderLog {
 }
 
 /**
- * Finds members by sources that the cluster does not know (see Source). It goes on for as long as the agent
- * runs, and joins through addresses at which it knows nobody. So members are found that moved meanwhile, and
- * two clusters that began apart become one.
+ * Finds members through seed sources that the Cluster itself does not handle (see Source). It keeps querying them while
+ * the agent runs, and joins through any address that belongs to no known member. This finds members that have moved,
+ * and merges two clusters that started separately.
  */
 export class MemberFinder {
   readonly #cluster: Cluster;
@@ -37,8 +38,7 @@ export class MemberFinder {
   }
 
   /**
-   * Resolves when the first attempt is over. It is no fault when nobody was found: somebody has to be the
-   * first.
+   * Resolves when the first attempt is over. Finding nobody is not an error, because some agent has to be the first.
    */
   async start(): Promise<void> {
     if (this.#sources.length === 0) return;

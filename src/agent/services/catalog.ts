@@ -3,7 +3,7 @@ import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
 import { ServiceHealth } from './service-health.ts';
 
-/** Where members without a zone are. Consul has the same name for it. */
+/** The datacenter of members without a zone. It is also Consul's default name. */
 export const DATACENTER = 'dc1';
 /** The registry is a view of this map. */
 const MAP = 'hearsay.services';
@@ -21,7 +21,7 @@ export class Catalog {
   #isOpen: (registry: Registry) => void = () => undefined;
   #opening: Promise<Registry> | undefined;
   #registry: Registry | undefined;
-  /** Names of services that have capitals, by their lower case. */
+  /** The service names that contain capital letters, by their lower-case form. */
   readonly #spellings = new Map<string, string[]>();
 
   constructor(cluster: Cluster, joined = Promise.resolve()) {
@@ -39,7 +39,9 @@ export class Catalog {
     return this.#opening;
   }
 
-  /** For answers that cannot wait. undefined: it is not open, and opens now. */
+  /**
+   * The registry, for callers that cannot wait. If it is not open yet, this starts opening it and returns undefined.
+   */
   get registry(): Registry | undefined {
     if (!this.#opening) void this.open().catch(() => undefined);
     return this.#registry;
@@ -75,7 +77,10 @@ export class Catalog {
     return registry?.allNames.flatMap((name) => registry.all(name)) ?? [];
   }
 
-  /** The instances of a service, however they spell its name. `near`: the nearest of each spelling first. */
+  /**
+   * The instances of a service, whatever the letter case of its name. With `near`, the instances of each spelling are
+   * sorted by distance.
+   */
   instancesOf(service: string, near = false): readonly Instance[] {
     const lower = service.toLowerCase();
     return [lower, ...this.spellingsOf(lower)].flatMap((name) => this.registry?.all(name, { near }) ?? []);
@@ -106,7 +111,7 @@ export class Catalog {
     await this.joined;
     await caughtUp(this.#cluster.map(MAP));
     for (const name of registry.allNames) this.#noteSpelling(registry, name);
-    // Followers are called in the middle of a change.
+    // Defer the work to a microtask, because the registry calls its followers in the middle of a change.
     registry.follow((name) => queueMicrotask(() => this.#noteSpelling(registry, name)));
     this.#registry = registry;
     this.#isOpen(registry);

@@ -1,6 +1,8 @@
 import type { ClusterMap } from '../../index.ts';
 
-/** How long all compared members are waited for, before one of them is enough, ms. */
+/**
+ * How long to wait for the comparison with all chosen members, ms. After that, a comparison with one member is enough.
+ */
 const ALL_MS = 2000;
 /** Number of members that are asked concurrently after that time. */
 const ASKED_MAX = 3;

@@ -16,11 +16,16 @@ export interface ConsulMetadata {
   readonly enableTagOverride?: boolean | undefined;
 }
 
-/** Consul allows no dot in the names of metadata, so no service has this one. */
+/**
+ * The metadata key under which this is stored. Consul allows no dot in metadata keys, so it cannot collide with a
+ * service's own.
+ */
 const KEY = 'hearsay.agent';
 const REASON_CHARACTERS = 100;
 
-/** What the registry announces. Consul metadata that does not fit into the record is truncated or omitted. */
+/**
+ * Builds the announcement for the registry. Consul metadata that does not fit into the record is truncated or omitted.
+ */
 export function announcementOf(
   { id, name, port, tags, meta, weight, address: host, taggedAddresses, enableTagOverride }: ServiceDefinition,
   reasons: Pick<ConsulMetadata, 'maintenance' | 'nodeMaintenance'>,

@@ -29,9 +29,12 @@ export type CheckWay =
   | ({ readonly type: 'grpc' } & Connection)
   /** Its status must be reported within this time. */
   | { readonly type: 'ttl'; readonly ttlMs: number }
-  /** It stays as it is until it is removed. */
+  /** A check whose status never changes until the check is removed. */
   | { readonly type: 'fixed' }
-  /** As healthy as another service: one of this agent by its id, or of another member by its name. */
+  /**
+   * A check that mirrors the health of another service: a local one, given by its id, or one of another member, given
+   * by its name.
+   */
   | { readonly type: 'alias'; readonly service: string; readonly node: string }
   | { readonly type: 'script'; readonly args: readonly string[] };
 
@@ -46,7 +49,7 @@ export interface CheckDefinition {
   readonly way: CheckWay;
   readonly everyMs: number;
   readonly timeoutMs: number;
-  /** Until there is a first result. */
+  /** The initial status, which applies until there is a first result. */
   readonly status: CheckStatus;
   /** This many consecutive results change the status. With 0 or 1, the first result does. */
   readonly successBeforePassing: number;
@@ -68,7 +71,7 @@ export interface ServiceDefinition {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** These two have no effect here. They are handed back to clients. */
+  /** These two fields have no effect here. They are only stored and returned to clients. */
   readonly taggedAddresses?: TaggedAddresses;
   readonly enableTagOverride?: boolean;
   readonly checks: readonly CheckDefinition[];
@@ -108,7 +111,7 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
   weights.ignore('Warning');
   weights.finish('Weights object');
   fields.finish('service');
-  // What the registry would refuse is refused here, so that `hearsay config check` finds it too.
+  // Encode the record once to validate it, so that `hearsay config check` also finds what the registry would refuse.
   encodeRecord(toAnnounced({ ...service, host: service.address }, Date.now()));
   const all = [check, checks].flat().filter((one) => !isBlank(one));
   return {

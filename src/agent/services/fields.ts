@@ -18,9 +18,15 @@ import { withoutUnit } from '../settings/kinds.ts';
 
 /** Who wrote a definition. */
 export interface Author {
-  /** A script that comes over HTTP would let everybody who reaches the port run programs. */
+  /**
+   * Whether script checks are allowed. Over HTTP they are not, because anybody who reaches the port could then run
+   * programs.
+   */
   readonly allowsScripts: boolean;
-  /** A person wrote it into a file. Otherwise it is from a client of Consul, and is read as Consul does. */
+  /**
+   * True when a person wrote the definition into a file. Otherwise it comes from a Consul client, and is read the way
+   * Consul reads it.
+   */
   readonly isFile?: boolean;
   readonly warn?: Warn;
 }
@@ -105,7 +111,7 @@ export class Fields {
     return this.#take<unknown>(name, undefined, '', (value) => value);
   }
 
-  /** These are understood, and have no effect here. */
+  /** Accepts these fields, although they have no effect here. */
   ignore(...names: readonly string[]): void {
     for (const name of names) this.value(name);
   }
@@ -132,7 +138,7 @@ export class Fields {
     this.#known.push(name);
     const given = this.#values.get(plainName(name));
     this.#values.delete(plainName(name));
-    // Go writes null for what is not there.
+    // Treat null as absent, because that is how Go serializes a missing value.
     if (given === undefined || given.value === null) return fallback;
     const value = read(given.value);
     if (value === undefined && expected !== '') {
@@ -145,7 +151,10 @@ export class Fields {
   }
 }
 
-/** The entry for which `read` refuses a list or an object, and its place: `[2]`, `.rack`. Else the whole value. */
+/**
+ * Finds the element of a list or object that makes `read` refuse it, and returns its place, such as `[2]` or `.rack`.
+ * If there is no such element, it returns the whole value.
+ */
 function wrongPart(value: unknown, read: (value: unknown) => unknown): [place: string, part: unknown] {
   const object = joinedObject(value);
   if (isRecord(object) && read({}) !== undefined) {
@@ -156,7 +165,7 @@ function wrongPart(value: unknown, read: (value: unknown) => unknown): [place: s
   return at < 0 ? ['', value] : [`[${at}]`, (value as unknown[])[at]];
 }
 
-/** Go clients send an empty struct for what is not there. */
+/** True for a value that is empty. Go clients send an empty struct for a missing value. */
 export function isBlank(value: unknown): boolean {
   return !value || (typeof value === 'object' && Object.values(value).every((one) => !one));
 }

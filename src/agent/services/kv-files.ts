@@ -5,9 +5,9 @@ import type { AgentLog } from '../log.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 /**
- * The KV store on disk. `kv.snapshot` has all keys and follows each change with a delay. `kv.recent` is a
- * snapshot of only the keys that were written at this agent since, so a write is saved before it is
- * acknowledged, at a cost that does not grow with the store.
+ * The KV store on disk. `kv.snapshot` has all keys and follows each change with a delay. `kv.recent` is a snapshot of
+ * only the keys that were written at this agent since that snapshot. So a write is saved before it is acknowledged, at
+ * a cost that does not grow with the store.
  */
 export class KvFiles {
   /** Resolves when both files are restored. Until then neither is written. */
@@ -19,7 +19,7 @@ export class KvFiles {
   /** The recent keys, each with the number of its last write. */
   readonly #keys = new Map<string, number>();
   #writes = 0;
-  /** `kv.recent` has keys of the last run that `kv.snapshot` may lack. */
+  /** True while `kv.recent` has keys from the agent's previous run that `kv.snapshot` may lack. */
   #hasEarlierKeys = false;
 
   constructor(folder: string, map: ClusterMap, files: SavedFiles, log: AgentLog) {

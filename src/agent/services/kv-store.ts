@@ -3,16 +3,19 @@ import { NOT_SAVED } from '../system/saved-files.ts';
 import type { KvFiles } from './kv-files.ts';
 import { WriteCopies } from './write-copies.ts';
 
-/** Where keys and values are, on all agents. */
+/** The name of the map that holds the KV store on all agents. */
 export const KV_MAP = 'hearsay.kv';
-/** Three numbers follow each value: its flags, and the times of its first and last write. */
+/**
+ * The size of the trailer after each value. It holds three numbers: the flags, and the times of the first and the last
+ * write.
+ */
 const BEHIND_BYTES = 24;
 export const VALUE_BYTES_MAX = 65_536;
-/** Every agent holds the whole store, and scans all keys for a prefix query. */
+/** The limits of the KV store. Every agent holds the whole store, and scans all keys for a prefix query. */
 const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES_MAX + BEHIND_BYTES };
 /**
- * Flags beyond 2^53 are stored as a 64-bit integer, not as a float. This fraction is added to the creation time as a
- * marker, which also makes an agent that knows only floats skip the entry.
+ * A marker that is added to an entry's creation time when its flags exceed 2^53, and so are stored as a 64-bit integer
+ * instead of a float. The fraction also makes an agent that knows only floats skip the entry.
  */
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */
@@ -46,8 +49,8 @@ export class KvStore {
   }
 
   /**
-   * Makes this agent a replica. With `keep` it begins with the keys on disk, and saves them there. Resolves
-   * when the keys of the other members are here, or after some seconds with what there is.
+   * Makes this agent a replica. With `keep` it begins with the keys on disk, and saves them there. Resolves when the
+   * keys of the other members are here, or after a few seconds with the keys that have arrived by then.
    */
   open(keep?: (map: ClusterMap) => KvFiles): Promise<ClusterMap> {
     this.#opening ??= this.#open(keep);
@@ -55,8 +58,9 @@ export class KvStore {
   }
 
   /**
-   * Makes a write or deletion of these keys safe against a crash of this agent: on its disk, if it has a
-   * folder, and at the other agents, so that the next request finds it at any of them. Resolves with what has failed.
+   * Makes a write or deletion of these keys safe against a crash of this agent: on its disk, if it has a folder, and at
+   * the other agents, so that the next request finds it at any of them. Resolves with a description of each step that
+   * has failed.
    */
   async commit(keys: readonly string[]): Promise<string[]> {
     const [isSaved = true, isCopied = true] = await Promise.all([this.#files?.save(keys), this.#copy?.make()]);

@@ -34,7 +34,7 @@ const ORDER: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
 /** Ids of the maintenance checks for one service and for the whole member. Consul uses the same ids. */
 const MAINTENANCE = { service: '_service_maintenance:', node: '_node_maintenance' } as const;
 
-/** The worst of all. Without any it is passing. */
+/** The worst status of these checks; 'passing' if there are none. */
 export function worstOf(checks: Iterable<{ readonly status: CheckStatus }>): CheckStatus {
   let worst = 0;
   for (const { status } of checks) worst = Math.max(worst, ORDER.indexOf(status));
@@ -78,7 +78,7 @@ export class LocalServices {
     this.#onReport = listener;
   }
 
-  /** From now on this file follows every change. */
+  /** Saves every later change to this file. */
   keepIn(file: SavedFile): void {
     this.#file = file;
     this.follow(() => file.changed());
@@ -121,7 +121,7 @@ export class LocalServices {
     return this.#inTurn(() => this.#deregister(id));
   }
 
-  /** Two programs may register the same service at the same time. */
+  /** Runs the steps one at a time, because two programs may register the same service concurrently. */
   #inTurn<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#last.then(step);
     this.#last = result.catch(() => undefined);
@@ -162,7 +162,10 @@ export class LocalServices {
     return true;
   }
 
-  /** False when it belongs to a service that is not here. Throws ERR_ARGUMENT_INVALID. */
+  /**
+   * Registers a check. Returns false when it belongs to a service that this agent does not have. Throws
+   * ERR_ARGUMENT_INVALID.
+   */
   registerCheck(definition: CheckDefinition, origin: Origin, reportedAt?: number): boolean {
     if (definition.serviceId !== '' && !this.#services.has(definition.serviceId)) return false;
     this.#assertCapacity([definition]);
@@ -262,7 +265,7 @@ export class LocalServices {
     if (others?.size === 0) this.#byService.delete(serviceId);
   }
 
-  /** '': the whole member, and so all services. */
+  /** Updates the announced status of a service. A `serviceId` of '' means the whole member, and so all its services. */
   #update(serviceId: string, isNew: boolean): void {
     const one = this.#services.get(serviceId);
     for (const { definition, registration } of serviceId === '' ? this.services : one ? [one] : []) {
@@ -318,7 +321,7 @@ function maintenanceId(serviceId: string): string {
   return serviceId === '' ? MAINTENANCE.node : `${MAINTENANCE.service}${serviceId}`;
 }
 
-/** '' is the whole member. */
+/** Builds the maintenance check of a service, or of the whole member if `serviceId` is ''. */
 export function maintenanceCheck(serviceId: string, reason: string): CheckDefinition {
   return {
     id: maintenanceId(serviceId),

@@ -1,16 +1,19 @@
 import type { Cluster, Instance, Registry } from '../../index.ts';
 
-/** Changes are compared together after this time, ms, because a service may have thousands of instances. */
+/**
+ * Changes are collected for this long and then evaluated together, ms, because a service may have thousands of
+ * instances.
+ */
 const SETTLE_MS = 100;
 
 /** A service as an operator sees it. */
 export interface ServiceState {
   readonly name: string;
-  /** Those of living members, whatever their status. */
+  /** The instances on living members, whatever their status. */
   readonly instances: readonly Instance[];
-  /** Those whose member has failed. The registry no longer has them. */
+  /** The instances whose member has failed. The registry no longer has them. */
   readonly lost: readonly Instance[];
-  /** No instance passes its checks. A member that is only suspected does not make it so. */
+  /** True when no instance passes its checks. An instance whose member is only suspected still counts as passing. */
   readonly isDown: boolean;
 }
 
@@ -20,7 +23,7 @@ export type CheckListener = (instance: Instance, before: Instance['ownStatus']) 
 interface Tracked {
   instances: ReadonlyMap<string, Instance>;
   hasPassing: boolean;
-  /** The oldest first. */
+  /** The instances of failed members, the oldest first. */
   readonly lost: Map<string, Instance>;
 }
 
@@ -77,7 +80,7 @@ export class ServiceHealth {
     );
   }
 
-  /** Brings everything up to date first. */
+  /** Returns the names of all services, after processing any pending changes. */
   #names(): string[] {
     this.#settle();
     for (const [name, { instances, lost }] of this.#services) {

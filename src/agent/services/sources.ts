@@ -98,7 +98,8 @@ export class ServiceSources {
       }
     };
     for (const service of services) await this.#services.register(service, 'program').catch((err) => errors.push(err));
-    // Programs may also add a check to a service of the settings, or put it into maintenance.
+    // Keep the checks that cannot be registered yet for later: a program may have added a check to a service from the
+    // settings, or put such a service into maintenance.
     const later = checks.filter((check) => !registerCheck(check));
     await this.apply(settings);
     for (const check of later) registerCheck(check);

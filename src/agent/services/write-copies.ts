@@ -2,7 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 
-/** Time for one member to take a copy, ms, and the maximum number of rounds until some member has taken one. */
+/**
+ * The time that one member has to receive the writes, ms, and the maximum number of rounds in which to find a member
+ * that does.
+ */
 const COPY_MS = 500;
 const ROUNDS = 3;
 /** Pause before a busy member is asked again, ms. */
@@ -24,7 +27,10 @@ export class WriteCopies {
   readonly #map: ClusterMap;
   /** Members whose last copy is overdue. No write waits for them until that exchange has ended. */
   readonly #late = new Set<string>();
-  /** The last copy that has begun or is queued, and the queued one. Concurrent writes share it. */
+  /**
+   * The latest copy operation, running or queued, and the queued one if there is one. Concurrent writes share the
+   * queued operation.
+   */
   #last: Promise<boolean> = Promise.resolve(true);
   #queued: Promise<boolean> | undefined;
 
@@ -52,11 +58,14 @@ export class WriteCopies {
     return this.#map.peers.length === 0;
   }
 
-  /** All members of a small cluster, else a random one, of our zone if possible. */
+  /**
+   * Chooses the members that get a copy: all members in a small cluster, or else a random one, from our zone if
+   * possible.
+   */
   #choose(): string[] {
     const { peers } = this.#map;
     const answering = peers.filter((name) => !this.#late.has(name));
-    // A member that is back can take the copy before its overdue exchange notices that.
+    // If all members are overdue, try them anyway: a member may be back before its overdue exchange has noticed that.
     const left = answering.length > 0 ? answering : [...peers];
     if (peers.length <= ALL_MAX) return left;
     const zoneOf = (name: string): string | undefined => {

@@ -12,7 +12,7 @@ const routable = (all: Addresses): Addresses => sorted(all.filter(isForwardable)
 const privateOf = (all: Addresses): Addresses => routable(all).filter(isSpecial);
 const publicOf = (all: Addresses): Addresses => routable(all).filter((one) => !isSpecial(one));
 
-/** These begin a pipeline. */
+/** The functions with which a pipeline can begin. */
 const SOURCES: Record<string, Step> = {
   GetPrivateIP: (all) => first(privateOf(all)),
   GetPublicIP: (all) => first(publicOf(all)),

@@ -4,7 +4,7 @@ import type { SettingName } from './table.ts';
 // Keys in the files of Serf and Consul that are not simply other names of our settings (see `aliases` in
 // table.ts). An existing folder of either program can be given to --config: what has no effect is a warning.
 
-/** Keys whose value becomes that of a setting after a translation. */
+/** Keys of Serf or Consul that map to one of our settings, each with the function that converts its value. */
 export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
   role: ['tags', (role) => ({ role })],
   encrypt: ['keys', (key) => (key === '' ? [] : key)],
@@ -24,7 +24,7 @@ const NO_WAN = 'datacenters are zones of one cluster; see "zone"';
 const TO_STDERR = 'the log goes to standard error, from where systemd takes it';
 const PROMETHEUS = 'metrics are at /metrics, for Prometheus';
 
-/** Why a key has no effect, with the keys that this is true for. A star stands for any ending. */
+/** Each entry is a reason why keys have no effect, and the keys to which it applies. A star matches any suffix. */
 type Reasons = readonly (readonly [why: string, keys: string])[];
 
 const SERF: Reasons = [

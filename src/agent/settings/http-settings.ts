@@ -7,7 +7,7 @@ import { readText, type Warn } from '../input/text.ts';
 import { HTTP_PORT } from '../system/places.ts';
 import type { Settings } from './table.ts';
 
-/** Ports that the agents of one machine take one after the other. */
+/** The number of consecutive HTTP ports that the agents of one machine try. */
 const HTTP_PORTS = 16;
 /** Where programs look for Consul. */
 const CONSUL_PORT = 8500;
@@ -52,7 +52,7 @@ export function addressesOf(http: string | undefined): ListenOptions['addresses'
   return [addressOf(http, HTTP_PORT)];
 }
 
-/** `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A port alone is one of this machine only. */
+/** Parses an address such as `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A port alone means loopback. */
 export function addressOf(text: string, defaultPort: number): { readonly host: string; readonly port: number } {
   const { host = '127.0.0.1', port = defaultPort } = parseAddressParts(text) ?? {};
   return { host: host || '0.0.0.0', port };

@@ -11,8 +11,8 @@ import type { Settings } from './table.ts';
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * For an agent that has missed a rotation: joins with the keys of the settings that its keys file has never
- * held. undefined when there are none, or no seed accepts them.
+ * Lets an agent that has missed a key rotation rejoin. It tries those keys from the settings that its keys file has
+ * never held. Returns undefined when there are no such keys, or no seed accepts them.
  */
 export async function joinWithNewKeys(
   { keysFile, keys: configured = [], join = [] }: Settings,
@@ -51,8 +51,8 @@ export async function joinWithNewKeys(
 }
 
 /**
- * Keeps the cluster's keys in a file for the next start. A step of a rotation is confirmed only when it is on
- * disk. `saved`: the keys that the file has now, and `configured` those of the settings, in base64.
+ * Keeps the cluster's keys in a file for the next start. A step of a rotation is confirmed only when it is on disk.
+ * `saved` lists the keys that the file has now, and `configured` the keys in the settings, both in base64.
  */
 export async function keepKeys(
   path: string,
@@ -70,7 +70,8 @@ export async function keepKeys(
       file.changed();
     }
     const isSaved = await file.save();
-    // A read-only file never gets a key, so the history must not say that it had one.
+    // Record keys in the history only if they were saved. A read-only file never gets them, and the history must not
+    // claim otherwise.
     if (isSaved)
       await recordKeys(path, [...saved, ...texts], configured).catch((err: NodeJS.ErrnoException) => {
         if (!READ_ONLY.includes(err.code ?? '')) log.warn({ err, file: historyPath(path) }, 'the file cannot be saved');

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 
-// The SHA-256 of every key that a keys file has held, one on each line. It distinguishes a key of the settings that a
-// rotation has retired from one that a rotation has brought while the agent was away. The keys file itself stays the
-// plain list that Serf reads.
+// The SHA-256 of every key that a keys file has held, one on each line. If the settings have a key that the keys file
+// lacks, this history tells whether a rotation has retired that key, or has introduced it while the agent was away. The
+// keys file itself stays the plain list that Serf reads.
 
 const HEADER = 'hearsay key history 1';
 
@@ -18,7 +18,7 @@ export function unseenKeys(keysFile: string, keys: readonly string[]): string[] 
   return history ? keys.filter((key) => !history.includes(digestOf(key))) : [];
 }
 
-/** Adds keys to the history. A new history also gets `mayBeRetired`. */
+/** Adds keys to the history. If the history is created now, the keys in `mayBeRetired` are added too. */
 export async function recordKeys(
   keysFile: string,
   keys: readonly string[],

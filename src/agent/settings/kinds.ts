@@ -20,11 +20,11 @@ export interface Place {
   readonly warn: Warn;
 }
 
-/** What a setting can hold. The same `read` takes the text of a flag or variable and the value of a file. */
+/** The type of a setting's value. The same `read` parses the text of a flag or variable and the value of a file. */
 export interface Kind<T> {
   /** For errors and documents: `a time such as "30s"`. */
   readonly expected: string;
-  /** All values that there are. */
+  /** The allowed values, if there is a fixed set of them. */
   readonly choices?: readonly T[];
   /** Throws a Refusal. */
   read(value: unknown, place: Place): T;
@@ -91,7 +91,7 @@ export function choice<const T extends string>(
 /** true or false. As a flag it has no value. */
 export const SWITCH: Kind<boolean> = simple('true or false', parseBoolean);
 
-/** setTimeout() takes no more. */
+/** The longest allowed duration, which is the limit of setTimeout(). */
 const TIME_MS_MAX = 2 ** 31 - 1;
 
 /** A duration in ms. In a file, a number without a unit counts as ms, with a warning. */
@@ -112,7 +112,7 @@ export function withoutUnit(count: number, unit: string): string {
   return `${count} has no unit and counts as ${count} ${unit}; write one, as in "${count}s"`;
 }
 
-/** An address to listen on. `needsPort`: there is no default port, and it cannot be turned off. */
+/** An address to listen on. With `needsPort`, the address must have a port, and cannot be set to off. */
 export function listenAddress(needsPort = false): Kind<string> {
   const expected = `"host:port", ":port"${needsPort ? ' or "port"' : ', "port" or "off"'} with a port up to 65535`;
   return simple(expected, (given) => {
@@ -134,7 +134,8 @@ export function list(
         .flat()
         .flatMap((one): readonly unknown[] => {
           const parts = typeof one === 'string' ? split(one, place) : [];
-          // An empty text is refused by its kind: it must not turn off encryption or a filter.
+          // Pass an empty text on, so that the item's kind refuses it. As an empty list, it would silently turn off
+          // encryption or a filter.
           return parts.length > 0 ? parts : [one];
         })
         .map((one) => item.read(one, place)),
@@ -158,7 +159,7 @@ export const PAIRS: Kind<Pairs> = {
   merge: (first, second) => ({ ...first, ...second }),
 };
 
-/** A key of the cluster, in plain base64 however it was written. */
+/** An encryption key of the cluster. It is normalized to standard base64. */
 export const KEY: Kind<string> = {
   expected: '16, 24 or 32 bytes in base64 (hearsay keygen makes one)',
   read: (given) => {

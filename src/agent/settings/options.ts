@@ -3,7 +3,10 @@ import { keysIn } from '../input/secrets.ts';
 import { readText, type Warn } from '../input/text.ts';
 import type { Settings } from './table.ts';
 
-/** Long enough for an operator to see in the morning what failed overnight. Serf keeps gone members equally long. */
+/**
+ * How long failed and left members stay listed. It is long enough for an operator to see in the morning what failed
+ * overnight. Serf keeps gone members equally long.
+ */
 const KEEP_GONE_MS = 24 * 3600 * 1000;
 
 /** The options of the Cluster that these settings mean. */
@@ -43,7 +46,7 @@ export function readKeys(
     return keysIn(readText(keysFile), warn);
   } catch (error) {
     const { message, cause } = error as Error;
-    // The agent writes it after the first start.
+    // A missing keys file is fine, because the agent writes it after its first start.
     if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' && keys.length > 0) return keys;
     throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${message}`);
   }

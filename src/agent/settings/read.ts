@@ -113,7 +113,10 @@ class SettingsReader {
     }
   }
 
-  /** A file that a setting names is in use, although it holds no settings. */
+  /**
+   * Warns about the skipped files of settings folders, except for those that a setting names. Such a file is in use,
+   * although it holds no settings.
+   */
   #nameSkipped({ keysFile, httpTokens, httpCertificate, httpKey, dataDir }: Settings): void {
     const history = keysFile && historyPath(keysFile);
     const used = [keysFile, history, httpTokens, httpCertificate, httpKey, dataDir].map(
@@ -135,7 +138,10 @@ class SettingsReader {
     }
   }
 
-  /** Keys of other programs come first: Consul's `verify_incoming` is about TLS, unlike `verifyIncoming`. */
+  /**
+   * Applies one key of a file. The keys of other programs are matched first, because Consul's `verify_incoming` is
+   * about TLS, unlike `verifyIncoming`.
+   */
   #take({ key, value }: Entry, from: string): void {
     const why = whyUnused(key);
     const translated = Object.hasOwn(TRANSLATED, key.toLowerCase()) ? TRANSLATED[key.toLowerCase()] : undefined;

@@ -35,8 +35,8 @@ export interface Setting<T = unknown> {
   /** What it does, for --help and the documents. Without a full stop. */
   readonly help: string;
   /**
-   * What the flag shows for the value. Without one the setting has no flag, as secrets must not: `ps` shows
-   * flags.
+   * The placeholder for the flag's value in --help. If it is absent, the setting has no flag. Secrets must have none,
+   * because `ps` shows flags.
    */
   readonly flag?: string;
   /** Only a file can give it. */
@@ -45,7 +45,7 @@ export interface Setting<T = unknown> {
   /** SIGHUP applies it while the agent runs. */
   readonly isLive?: true;
   readonly default?: T;
-  /** What happens without it, where that is no fixed value. */
+  /** A description of the default behaviour, for a setting whose default is not a fixed value. */
   readonly otherwise?: string;
   /** What Serf, Consul and the library call it. Files may use these names. */
   readonly aliases?: readonly string[];
@@ -80,7 +80,8 @@ export const SETTINGS = {
         'an address such as 10.0.0.7 or web-1:7946, dns+host, dnssrv+name, exec=command or k8s=service',
         (way) => parseSource(way) ?? parseHostPort(way, DEFAULT_PORT, ''),
       ),
-      // A command may contain commas. A variable cannot be repeated, so there they always separate.
+      // Do not split an `exec=` command, which may contain commas. In a variable, commas always separate, because a
+      // variable cannot be repeated.
       (ways, { source }) => (source !== 'variable' && /^\s*exec=/.test(ways) ? [ways] : seedsIn(ways)),
     ),
     group: 'cluster',
@@ -342,7 +343,7 @@ export const SETTINGS = {
     default: 'auto',
   },
   handlers: {
-    // Commas are a part of a handler, so a variable has one on each line.
+    // A handler may contain commas, so a variable lists one handler per line.
     kind: list(parsed(HANDLER_MEANING, parseHandler), (lines, { source }) =>
       source === 'variable' ? lines.trim().split(/[\r\n]+/) : [lines],
     ),
@@ -362,7 +363,7 @@ export const SETTINGS = {
   },
 } as const satisfies Readonly<Record<string, Setting<never> | Setting>>;
 
-/** The message does not repeat a cloud's parameters, which may include credentials. */
+/** Splits a text into seeds. An error's message does not quote a cloud's parameters, which may include credentials. */
 function seedsIn(ways: string): string[] {
   const commandAt = ways.search(/(^|[,\n])\s*exec=|$/);
   const plain = ways.slice(0, commandAt);

@@ -18,7 +18,10 @@ export function unknownVariables(env: NodeJS.ProcessEnv): string[] {
   });
 }
 
-/** Kubernetes describes each service to all pods of its namespace, also services named hearsay. */
+/**
+ * True for a variable that Kubernetes has injected. It adds variables for each service to all pods of the namespace, so
+ * a service named hearsay produces `HEARSAY_*` variables.
+ */
 function isOfKubernetes(name: string, value: string): boolean {
   if (/_SERVICE_(HOST$|PORT(_|$))|_PORT_\d+_(TCP|UDP|SCTP)(_|$)/.test(name)) return true;
   return name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value);

@@ -40,7 +40,7 @@ export class Operations {
     agent.metricSources.push(() => this.#handlers.metrics());
   }
 
-  /** Loads what the last run has saved. No request may come before this. */
+  /** Loads what the last run has saved. It must finish before any request is served. */
   restore(settings: Settings): Promise<void> {
     return this.#services.start(settings);
   }
@@ -48,7 +48,8 @@ export class Operations {
   /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
-    // An agent can show that an instance has crashed only if it knew the instance before.
+    // Open the registry now, because an agent can show that an instance has crashed only if it knew the instance
+    // before.
     void this.#agent.catalog.open().catch(() => undefined);
     this.#dns = await startDns(this.#agent, settings);
     await this.#finder.start();
@@ -58,7 +59,7 @@ export class Operations {
     this.#systemd.ready(this.#agent);
   }
 
-  /** Something was sent to all members. */
+  /** Passes a broadcast to the event handlers. */
   broadcast(data: Uint8Array): void {
     this.#handlers.broadcast(data);
   }
@@ -72,14 +73,14 @@ export class Operations {
     this.#systemd.reloaded();
   }
 
-  /** The agent begins to leave the cluster. */
+  /** Called when the agent begins to leave the cluster. */
   leaving(): void {
     this.#systemd.stopping();
     this.#finder.stop();
     void this.#dns?.close();
   }
 
-  /** The agent has left. The handlers for its leave have this much time to finish. */
+  /** Called when the agent has left. The handlers for its leave have `deadlineMs` to finish. */
   async close(deadlineMs: number): Promise<void> {
     await Promise.all([
       this.#agent.files.close(),

@@ -14,11 +14,17 @@ export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
-/** On Windows an agent has a named pipe, and an empty file in the place of its socket, by which it is found. */
+/**
+ * The prefix of an agent's named pipe on Windows. An empty file takes the place of the socket there, so that commands
+ * can find the agent.
+ */
 const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
-/** A longer name is shortened, and gets a hash of so many characters. */
+/**
+ * The longest name that is used unchanged, and the length of the hash that is appended to a shortened one, in
+ * characters.
+ */
 const NAME_CHARACTERS = 32;
 const HASH_CHARACTERS = 8;
 const CONNECT_MS = 1000;
@@ -36,7 +42,9 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(tmpdir(), `hearsay-${process.getuid?.() ?? 'user'}`);
 }
 
-/** The folder for state that survives a restart, if any. systemd names that of a service (StateDirectory=hearsay). */
+/**
+ * The folder for state that survives a restart, if any. For a service, systemd provides it (StateDirectory=hearsay).
+ */
 export function dataFolder({ dataDir }: { readonly dataDir?: string | undefined }): string | undefined {
   return dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
 }
@@ -101,12 +109,12 @@ function socketsIn(folder: string): (LocalAgent & { readonly since: number })[] 
         return { name, socket: process.platform === 'win32' ? PIPE + name : path, since: statSync(path).mtimeMs };
       });
   } catch {
-    // There is no such folder, or it is none of ours.
+    // The folder does not exist, or does not belong to us.
     return [];
   }
 }
 
-/** Whether somebody listens. The socket of an agent that was killed is still there, and refuses. */
+/** Whether a process listens on the socket. The socket file of a killed agent still exists, but refuses connections. */
 export function answers(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect(socket);

@@ -4,7 +4,10 @@ import type { AgentLog } from '../log.ts';
 
 /** A change that nobody waits for is saved after this time, ms. Many changes then share one write. */
 const DELAY_MS = 1000;
-/** For a large file the delay is this many times its last write, so saving takes a tenth of the time. */
+/**
+ * The delay is at least this many times the duration of the last write, so that saving a large file takes only a tenth
+ * of the time.
+ */
 const DELAY_PER_WRITE = 10;
 /** The pause before a failed write is repeated doubles up to this, ms. */
 const RETRY_MS_MAX = 8000;
@@ -32,7 +35,7 @@ export class SavedFiles {
     return file;
   }
 
-  /** One line for each file that is out of date because it cannot be written. It names no folder. */
+  /** One line for each file that is out of date because it cannot be written. The lines contain no folder names. */
   get problems(): string[] {
     return this.#files.flatMap(({ path, problem }) => (problem ? [`${basename(path)} is not saved: ${problem}`] : []));
   }
@@ -83,19 +86,19 @@ export class SavedFile {
     return this.#last;
   }
 
-  /** The file holds state that was not loaded, so it is never overwritten. */
+  /** Marks the file as protected: it holds state that was not loaded, so it must never be overwritten. */
   protect(problem: string, err: unknown): void {
     this.#isProtected = true;
     this.problem = problem;
     this.#log.error({ err, file: this.path }, `the file is left as it is, and nothing is saved in it: ${problem}`);
   }
 
-  /** For a write that has waited for the file to be loaded. */
+  /** Throws if the file is protected. It is for a write that has waited for the file to be loaded. */
   assertUnprotected(): void {
     if (this.#isProtected) throw new Error(this.problem);
   }
 
-  /** A part of the file, or all of it, was not loaded. Keeps a copy, because the file will be replaced. */
+  /** Keeps a copy of a file that could not be loaded completely, because the next write will replace it. */
   async setAside(err: unknown): Promise<void> {
     const copy = `${this.path}.damaged-${Date.now()}`;
     try {

@@ -2,7 +2,7 @@ import { loadNative } from '../../kernels/native.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { AgentContext } from '../context.ts';
 
-/** How often `systemctl status` learns the number of members, at most. */
+/** Minimum interval at which the number of members is reported to `systemctl status`, ms. */
 const STATUS_MS = 10_000;
 
 /** `notify` of the native module: 0, or a negative errno. */
@@ -21,7 +21,9 @@ export class Systemd {
   #status = '';
   #hasFailed = false;
 
-  /** Takes its variables out of `env`: programs that the agent starts must not speak for it. */
+  /**
+   * Removes systemd's variables from `env`, so that programs which the agent starts cannot notify systemd in its name.
+   */
   constructor(log: { warn(fields: object, message: string): void }, env: NodeJS.ProcessEnv = process.env) {
     const { NOTIFY_SOCKET: socket = '', WATCHDOG_USEC: watchdogUs = '0', WATCHDOG_PID: watched } = env;
     for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete env[name];
@@ -45,7 +47,7 @@ export class Systemd {
       this.#status = status;
     };
     heartbeat();
-    // systemd waits for twice as long, so a heartbeat may come late.
+    // Send heartbeats at half of the watchdog's timeout or more often, so that a late one does no harm.
     this.#timer = setInterval(heartbeat, Math.min(STATUS_MS, this.#watchdogMs / 2 || STATUS_MS)).unref();
   }
 

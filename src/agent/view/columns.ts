@@ -3,7 +3,7 @@ import type { Change, Dictionaries, MemberColumns, StateLetter } from './message
 
 const STATES: Readonly<Record<Member['status'], StateLetter>> = { alive: 'a', suspect: 's', dead: 'f', left: 'l' };
 const FORGOTTEN: StateLetter = '-';
-/** Changes of a round trip below this share are not worth a message. */
+/** A round trip is sent to viewers again only when it has changed by at least this fraction. */
 const TRIP_SHARE = 0.1;
 /** Up to this many empty rows and unused dictionary entries never count as waste. */
 const WASTE_MIN = 1000;
@@ -59,7 +59,7 @@ export class Columns {
     return this.#ids.get(name) ?? -1;
   }
 
-  /** True when most rows or words belong to removed members, so that the ids should be reassigned. */
+  /** True when most rows or dictionary entries belong to removed members, so that the ids should be reassigned. */
   get isWasteful(): boolean {
     const words = Math.max(...Object.values(this.#dictionaries).map(({ texts }) => texts.length));
     const used = this.#rows.length - this.#empty;
@@ -122,7 +122,7 @@ export class Columns {
       const id = this.idOf(name);
       const row = this.#rows[id];
       const trip = Math.round(100 * ms);
-      // The estimate for a member that is gone only follows the drift of our own coordinate.
+      // Skip members that are gone, because their estimate changes only with the drift of our own coordinate.
       if (!row || row.state === 'f' || row.state === 'l' || Math.abs(trip - row.trip) <= TRIP_SHARE * row.trip)
         continue;
       row.trip = trip;
@@ -181,7 +181,7 @@ export class Columns {
     const isNew = row.state === FORGOTTEN;
     if (isNew) this.#empty--;
     row.state = state;
-    // A member may have been alive long before this agent heard of it.
+    // For a new member, prefer its start time, because it may have been alive long before this agent heard of it.
     row.since = isNew && state === 'a' ? Math.min(startedAt ?? since(name), since(name)) : since(name);
     return true;
   }

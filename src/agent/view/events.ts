@@ -1,9 +1,12 @@
 import type { LiveEventKind } from './messages.ts';
 
-/** Programs may send any number of messages, and those must not push out what happened to the cluster. */
+/**
+ * Maximum number of program messages among the kept events. Programs may send any number, which must not displace the
+ * cluster's own events.
+ */
 const MESSAGES_MAX = 64;
 
-/** The latest events, oldest first: at most `max`, of which few are messages. */
+/** The latest events, oldest first: at most `max`, of which at most MESSAGES_MAX are messages. */
 export function latestEvents<T extends { readonly kind: LiveEventKind }>(events: readonly T[], max: number): T[] {
   let surplus = events.filter(({ kind }) => kind === 'message').length - MESSAGES_MAX;
   return events.filter(({ kind }) => kind !== 'message' || surplus-- <= 0).slice(-max);
@@ -25,7 +28,10 @@ export const EVENT_KINDS = {
 
 type CheckStatus = Extract<LiveEventKind, 'passing' | 'warning' | 'critical' | 'draining'>;
 
-/** An instance that passes after a drain was put back by somebody; no check has changed. */
+/**
+ * The kind of event for a change of an instance's status. A change from draining to passing means that somebody has
+ * ended the drain, not that a check has recovered.
+ */
 export function checkEventKind(status: CheckStatus, before: CheckStatus): LiveEventKind {
   return status === 'passing' && before === 'draining' ? 'undrained' : status;
 }

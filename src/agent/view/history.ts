@@ -33,7 +33,7 @@ export class History {
     }
   }
 
-  /** The members got other ids. */
+  /** Updates the stored events after the members have been given new ids. */
   renumber(idOf: (id: number) => number): void {
     this.#events = this.#events.map((event) => ({ ...event, id: idOf(event.id) }));
   }

@@ -8,7 +8,10 @@ const LOOK_MS = 10_000;
  */
 const LOOK_AGAIN_MS = 1000;
 const CHANGED_SHARE = 0.01;
-/** While a member has time left to answer, others may confirm the suspicion at any moment. */
+/**
+ * The polling interval while a suspicion is open, ms. It is short because other members may confirm the suspicion at
+ * any moment.
+ */
 const WAITING_MS = 250;
 
 /**
@@ -18,14 +21,14 @@ const WAITING_MS = 250;
 export class Inquiries {
   /** Lifeguard's score of this member. */
   health = 0;
-  /** With the time when it was known. */
+  /** The latest result of asking members whether they agree, with the time of that result. */
   agreement: (Agreement & { readonly at: number }) | undefined;
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #isWatched: () => boolean;
   readonly #onUpdate: () => void;
   readonly #living: () => number;
-  /** How many members lived when they were asked whether they agree. */
+  /** The number of living members at the time when they were asked whether they agree. */
   #askedOf = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;

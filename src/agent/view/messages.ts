@@ -21,7 +21,7 @@ export interface MemberColumns {
   readonly address: readonly string[];
   /** One letter for each member. */
   readonly state: string;
-  /** When the state began. */
+  /** When each member entered its state. */
   readonly since: readonly number[];
   /** Index into `zones`; zone 0 is '' for members without one. */
   readonly zone: readonly number[];
@@ -33,7 +33,9 @@ export interface MemberColumns {
   readonly trip: readonly number[];
 }
 
-/** Texts that many members share. They only grow; a change sends what is new. */
+/**
+ * Strings that many members share, referenced by index. The lists only grow, and a change carries only the new entries.
+ */
 export interface Dictionaries {
   readonly zones: readonly string[];
   readonly services: readonly string[];
@@ -99,8 +101,8 @@ export interface Summary {
 export interface Agreement {
   readonly at: number;
   /**
-   * Members that were asked, all that run hearsay; those that answered; those of them with the same list, or with one
-   * that lags by at most `newsMs`.
+   * Three counts: the members that were asked (all that run hearsay), those that answered, and those that agree. A
+   * member agrees if it has the same member list, or one that lags by at most `newsMs`.
    */
   readonly asked: number;
   readonly answered: number;
@@ -143,9 +145,8 @@ export interface LiveEvent {
 }
 
 /**
- * `WebSocket /v1/hearsay/live`: what changed since `number - 1`. One comes at least every 2 s, with nothing
- * but these three numbers when nothing changed: a viewer that hears nothing for 5 s says that its picture is
- * old.
+ * `WebSocket /v1/hearsay/live`: what changed since `number - 1`. A message is sent at least every 2 s, with only the
+ * three required fields if nothing has changed. A viewer that gets none for 5 s marks its view as stale.
  */
 export interface Change {
   readonly run: string;
@@ -169,8 +170,8 @@ export interface Change {
   readonly summary?: Summary;
   readonly events?: readonly LiveEvent[];
   /**
-   * Suspicions that began, got a step or ended, each complete. So no viewer has to ask for the time that is
-   * left.
+   * The suspicions that have begun, gained a step or ended. Each is sent in full, so that no viewer has to ask for the
+   * time that is left.
    */
   readonly suspicions?: readonly Suspicion[];
 }
@@ -205,7 +206,7 @@ export interface Suspicion {
   readonly longestMs: number;
   readonly shortestMs: number;
   readonly outcome: 'waiting' | 'answered' | 'failed' | 'left';
-  /** An observed crash has ended it, not a timeout. */
+  /** True when an observed crash has ended the suspicion, and not a timeout. */
   readonly hasCrashed?: boolean;
   readonly steps: readonly SuspicionStep[];
 }
@@ -216,7 +217,7 @@ export interface SuspicionStep {
   readonly kind: 'unanswered' | 'suspected' | 'confirmed' | 'answered' | 'failed' | 'left';
   /** The member that said so. '' when it is not known. */
   readonly by: string;
-  /** Time that it has left to answer after this step, ms. */
+  /** The time that the suspect has left to refute the suspicion after this step, ms. */
   readonly leftMs: number;
 }
 
@@ -230,11 +231,11 @@ export interface Spread {
   /** The member that the update is about, or that sent the rumor or broadcast. */
   readonly about: string;
   readonly startedAt: number;
-  /** Members that were asked when they heard of it. For a rumor or a broadcast: all. */
+  /** The number of members that were asked when they received the update. For a rumor or a broadcast, all are asked. */
   readonly asked: number;
   /** When each one that answered heard of it, ms after the first. */
   readonly arrivals: readonly (readonly [id: number, afterMs: number])[];
-  /** Share of the members that should know, by theory. */
+  /** The theoretical curve: the share of the members that should have the update at each time. */
   readonly expected: readonly (readonly [afterMs: number, share: number])[];
   readonly isComplete: boolean;
 }
@@ -251,7 +252,7 @@ export interface ServiceSummary {
   readonly name: string;
   /** No instance passes its checks. */
   readonly isDown: boolean;
-  /** With those of failed members. */
+  /** The number of instances, including those of failed members. */
   readonly instances: number;
   readonly passing: number;
   /** Names of the zones that have an instance. */
@@ -281,8 +282,8 @@ export interface ServiceInstance {
 }
 
 /**
- * `GET /v1/hearsay/maps`: the replicated maps that this agent has open. `POST /v1/hearsay/maps/:name` opens
- * one of other members, and answers its summary. `GET /v1/hearsay/map-names` has the names of those.
+ * `GET /v1/hearsay/maps`: the replicated maps that this agent has open. `POST /v1/hearsay/maps/:name` opens a map that
+ * other members have, and returns its summary. `GET /v1/hearsay/map-names` lists the names of such maps.
  */
 export interface MapSummary {
   readonly name: string;
@@ -314,7 +315,7 @@ export interface MapEntry {
 /** A link from the agent's zone to another zone, as its relays see it. */
 export interface Line {
   readonly zone: string;
-  /** 0 while both zones have the same list of members. Otherwise the time since they last had. */
+  /** 0 while both zones have the same list of members. Otherwise the time since the lists were last equal. */
   readonly lagMs: number;
   /** Bytes since the relays started. */
   readonly sent: number;
@@ -335,14 +336,14 @@ export interface Network {
   readonly lost: readonly string[];
   readonly lines: readonly Line[];
   /**
-   * Members on a plane where distance is round trip, as far as a plane can show it. Lists of the same length,
-   * ms.
+   * The members' positions on a plane in which distance approximates the round trip. The lists have the same length,
+   * and the unit is ms.
    */
   readonly places: {
     readonly id: readonly number[];
     readonly x: readonly number[];
     readonly y: readonly number[];
-    /** What each member adds to every distance. */
+    /** Each member's Vivaldi height, which is added to every distance from or to it. */
     readonly height: readonly number[];
   };
 }
@@ -354,8 +355,8 @@ export interface Traffic {
   readonly everyMs: number;
   readonly endsAt: number;
   /**
-   * What was counted in each of these times, by name of the series: `packetsSent`, `packetsReceived`,
-   * `bytesSent`, `bytesReceived`, `probes`, `unanswered`.
+   * The count in each interval, by name of the series: `packetsSent`, `packetsReceived`, `bytesSent`, `bytesReceived`,
+   * `probes`, `unanswered`.
    */
   readonly series: Readonly<Record<string, readonly number[]>>;
   /** What was dropped since the start, by reason, with advice where there is any. */

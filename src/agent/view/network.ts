@@ -78,7 +78,7 @@ export class NetworkView {
     };
   }
 
-  /** What it was like an hour ago, or as long ago as is known. */
+  /** Stores the current round trips, and returns those of an hour ago, or the oldest ones that are known. */
   #remember(now: number, trips: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
     const last = this.#before.at(-1);
     if (!last || now - last.at >= KEEP_MS) this.#before.push({ at: now, trips });
@@ -102,7 +102,7 @@ export class NetworkView {
   }
 }
 
-/** Of some pairs, ms; undefined without a pair of two different members. */
+/** The median round trip of a sample of member pairs, ms; undefined if there is no pair of two different members. */
 function medianTrip(from: readonly Coordinate[], to: readonly Coordinate[]): number | undefined {
   const trips: number[] = [];
   for (let i = 0; trips.length < PAIRS_MAX && i < 2 * PAIRS_MAX; i++) {

@@ -1,4 +1,4 @@
-/** The words for shards that the terminal and the dashboard share. */
+/** The texts about shards that the CLI and the dashboard share. */
 
 /** The answer of /v1/hearsay/shards for one name. */
 export interface ShardsSummary {
@@ -71,7 +71,10 @@ export function holdingsOf(all: readonly ShardsSummary[], member: string): [name
   });
 }
 
-/** The unavailable shards without those in a handoff to a serving host, which every deploy has for a moment. */
+/**
+ * The number of unavailable shards, not counting those in a handoff to a serving host. Every deploy has such handoffs
+ * for a moment.
+ */
 export function ownerless({ unavailable, hosts }: ShardsSummary): number {
   const receivers = new Set(hosts.filter((host) => stateOf(host) === 'serving').map(({ name }) => name));
   const inHandoff = new Set<number>();
@@ -115,7 +118,7 @@ export function faultsOf(summary: ShardsSummary): string[] {
   return [...storeErrorsOf(summary), ...alarmProblemsOf(summary), ...lost];
 }
 
-/** `12 to web-2, 1 opening`. */
+/** Describes a host's moving shards, such as `12 to web-2, 1 opening`. */
 export function movesOf({ name, moving }: ShardHostSummary): string {
   const counts = new Map<string, number>();
   for (const { phase, target } of moving) {

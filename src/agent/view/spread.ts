@@ -2,15 +2,15 @@ import type { Spread as Arrivals, Cluster, News } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { Spread } from './messages.ts';
 
-/** Members that are asked when they heard of a change of a member. */
+/** The number of members that are asked when they received a membership update. */
 const SAMPLE = 256;
 /** Kinds of update for which all members are queried. */
 const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];
-/** Test rumors are sent at most so often, whoever asks for them. */
+/** Minimum interval between two test rumors, whoever requests them, ms. */
 const RUMOR_MS = 2000;
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 250;
-/** An update that is this many times slower than expected will not arrive any more. */
+/** An update that is this many times slower than expected counts as one that will not arrive any more. */
 const TIMEOUT_FACTOR = 3;
 /** Points of the expected curve. */
 const POINTS = 40;

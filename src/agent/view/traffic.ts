@@ -5,7 +5,7 @@ import type { Traffic } from './messages.ts';
 const EVERY_MS = 5000;
 const SAMPLES = 180;
 
-/** What is shown as lines: how much was added since the sample before. */
+/** The counters that are drawn as lines. Each point is the increase since the previous sample. */
 const SERIES: Readonly<Record<string, (stats: ClusterStats) => number>> = {
   packetsSent: ({ engine }) => engine.packetsSent,
   packetsReceived: ({ engine }) => engine.packetsReceived,

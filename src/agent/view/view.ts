@@ -30,7 +30,7 @@ export const CHANGE_MS = 250;
 const UNWATCHED_MS = 5000;
 /** A viewer hears something at least this often. */
 const HEARTBEAT_MS = 2000;
-/** How long a snapshot is given out, although there have been changes. Viewers get these too. */
+/** How long a snapshot is reused after there have been changes, ms. Viewers get those changes separately. */
 const SNAPSHOT_MS = 1000;
 /** Changes since the snapshot that are kept for new viewers. */
 const RECENT_MAX = 64;
@@ -85,7 +85,7 @@ export class View implements Channel {
   #snapshot: (PackedSnapshot & { readonly number: number; readonly madeAt: number }) | undefined;
   /** Changes since the snapshot, for viewers that have it. */
   #recent: string[] = [];
-  /** There was something else than heartbeats since the snapshot. */
+  /** True when a change other than a heartbeat has been sent since the snapshot. */
   #isOutdated = false;
 
   constructor(agent: AgentContext, clock: Clock) {
@@ -173,7 +173,7 @@ export class View implements Channel {
     };
   }
 
-  /** While no viewer is connected, changes are not read as they arrive. */
+  /** Reads the pending changes now. While no viewer is connected, they are not read as they arrive. */
   #refresh(): void {
     if (this.#clock.now() - this.#changedAt >= CHANGE_MS) this.#change();
   }
@@ -189,7 +189,8 @@ export class View implements Channel {
         continue;
       }
       if (event.type === 'message') {
-        // Nobody reads more than this, and programs may send any number.
+        // Limit the queue, because viewers never get more events than this, and programs may send any number of
+        // messages.
         if (this.#events.length < EVENTS_MAX)
           this.#add({ at, kind: 'message', name: event.message.from, text: shownText(event.message.data) });
       } else if (event.type === 'conflict') {
@@ -215,7 +216,7 @@ export class View implements Channel {
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
   }
 
-  /** Makes a change after so many ms, or earlier when one is due earlier. */
+  /** Schedules the next change in `waitMs`, unless one is already due earlier. */
   #schedule(waitMs: number): void {
     const at = this.#clock.now() + Math.max(0, waitMs);
     if (this.#cancelTimer && this.#timerAt <= at) return;
@@ -255,7 +256,7 @@ export class View implements Channel {
     };
     this.#summary = summary;
     const hasUpdate = Object.keys(update).length > 0;
-    // A heartbeat, and what was found by asking, do not hold up the next change.
+    // Only member changes and events start the batching delay. Heartbeats and the results of inquiries do not.
     if (Object.keys(members).length + events.length > 0) this.#changedAt = this.#clock.now();
     if (!hasUpdate && this.#viewers === 0) return;
     this.#isOutdated ||= hasUpdate;

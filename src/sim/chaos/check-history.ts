@@ -25,7 +25,7 @@ interface Call {
   delivered?: number | undefined;
   /** Index of its 'call' entry. */
   index?: number;
-  /** The sender reported to each receiver, in the order of the entries. */
+  /** The sender's name as each receiver has reported it, in the order of the entries. */
   readonly receipts: Map<ProcessId, { readonly from: string; readonly index: number }>;
   readonly answers: Set<ProcessId>;
 }
@@ -42,7 +42,9 @@ class HistoryReader {
   readonly #stored = new Map<ProcessId, Map<string, number>>();
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
-  /** One element for each addition to the counter since the last checkpoint, and its value at that one. */
+  /**
+   * One element for each addition to the counter since the last checkpoint, and the counter's value at that checkpoint.
+   */
   #counters: ProcessId[] = [];
   #count = 0;
   /** The processes at the last checkpoint. */

@@ -4,7 +4,7 @@ import { type NetworkFaults, type Placement, splitOff, type Testbed } from './te
 import { agreementProblem, membershipProblem } from './views.ts';
 import { Workload } from './workload.ts';
 
-/** Limit for a healed cluster to become one, ms: two default rejoin intervals. */
+/** Time limit for a healed cluster to merge, ms. It equals two default rejoin intervals. */
 export const MERGE_MS = 60_000;
 /**
  * Further limit until its maps and registries are equal and all calls have settled, ms: the time for which
@@ -15,9 +15,15 @@ export const REPAIR_MS = 90_000;
 const ROLL_CALL_MS = 5000;
 /** A process that waits this long for a CPU may rightly be declared dead, ms. */
 const STARVED_MS = 200;
-/** Maximum number of roll calls of one checkpoint. The last one counts, whatever disturbs it. */
+/**
+ * Maximum number of roll calls of one checkpoint. A roll call that CPU starvation has disturbed is repeated, but the
+ * last one counts in any case.
+ */
 const ROLL_CALLS_MAX = 4;
-/** Maximum number of members that call all others at a checkpoint: half of them the youngest, half drawn. */
+/**
+ * Maximum number of members that call all others at a checkpoint: half of them are the youngest members, and half are
+ * random.
+ */
 const CALLERS_MAX = 8;
 /** The pause between two comparisons of the views grows from the first value to the second, ms. */
 const POLL_MS = { first: 250, max: 2000 } as const;
@@ -82,7 +88,7 @@ export class ChaosRun {
     return this.#testbed.setNetwork(faults);
   }
 
-  /** Lets `ms` pass, with one operation of a drawn member in each `everyMs`. */
+  /** Lets `ms` pass, while a random member runs one operation every `everyMs`. */
   async work(ms: number, everyMs = 100): Promise<void> {
     const testbed = this.#testbed;
     for (const endMs = testbed.nowMs + ms; testbed.nowMs < endMs; ) {
@@ -155,8 +161,9 @@ export class ChaosRun {
   }
 
   /**
-   * Hosts that share CPUs can pause a process although no schedule says so. The returned function reports whether a
-   * member has been declared dead since this call, and the kernel confirms that it was starved.
+   * On a machine whose CPUs are shared, a process can be paused although the schedule has no such fault. The returned
+   * function reports whether a member has been declared dead since this call, and the kernel confirms that it was
+   * starved.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;

@@ -19,7 +19,7 @@ export type Step =
   | { readonly kind: 'start'; readonly placement: Placement }
   | { readonly kind: 'leave' | 'kill'; readonly name: string }
   | { readonly kind: 'pause' | 'clock' | 'isolate'; readonly name: string; readonly ms: number }
-  /** A member's side is a hash of its name and `salt`, so later members have one too. */
+  /** A member's side is a hash of its name and `salt`, so members that start later have a side too. */
   | { readonly kind: 'network'; readonly shape: Shape | undefined; readonly salt: number; readonly loss: number }
   | { readonly kind: 'rotate'; readonly name: string; readonly key: string; readonly isHealthy: boolean }
   | { readonly kind: 'work'; readonly ms: number }
@@ -35,11 +35,14 @@ export interface Scale {
   readonly operationMs: number;
 }
 
-/** Longer than a member is remembered in the table (30 s) and than mass-loss protection lasts (120 s). */
+/**
+ * A duration that is longer than a member is remembered in the table (30 s) and than mass-loss protection lasts (120
+ * s).
+ */
 const LONG_MS = 130_000;
 /**
- * In an asymmetric partition members are declared dead and refute without end, which takes minutes to
- * simulate in a large cluster. From this size on, such a partition ends after this time.
+ * In an asymmetric partition members are declared dead and refute without end, which takes minutes to simulate in a
+ * large cluster. So in a cluster of at least `members`, such a partition ends after `ms`.
  */
 const FLAPPING = { members: 40, ms: 5000 } as const;
 /** Faults between two checkpoints. */
@@ -47,11 +50,17 @@ const ROUND_FAULTS = 12;
 const LOSSES = [0.01, 0.05, 0.1, 0.3] as const;
 /** Pause durations, from a brief one to one after which the member is forgotten. */
 const PAUSES_MS = [200, 1500, 8000, 40_000] as const;
-/** Below and above the largest error that maps accept from another member (60 s). */
+/**
+ * The clock errors to inject, ms. They lie below and above the largest error that maps accept from another member (60
+ * s).
+ */
 const CLOCK_ERRORS_MS = [-300_000, -5000, 5000, 300_000] as const;
-/** How long a process stays down: less than the detection time, more, and more than it is remembered. */
+/**
+ * How long a process stays down, ms: shorter than failure detection takes, longer than that, or longer than the others
+ * remember it.
+ */
 const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
-/** One run in so many is encrypted, and begins with a key rotation under a fault. */
+/** One in this many runs is encrypted, and begins with a key rotation under a fault. */
 const ENCRYPTED_ONE_IN = 8;
 export const KEYS = { first: btoa('the first of two'), next: btoa('and the next one') } as const;
 /** A cluster that is large enough for mass-loss protection begins with one member cut off. */

@@ -11,7 +11,7 @@ const PORTS = 1000;
 
 interface Key {
   version: number;
-  /** The only process that may write it until the next checkpoint, so that its versions have one order. */
+  /** The only process that may write this key until the next checkpoint, so that its versions are totally ordered. */
   writer: ProcessId | undefined;
 }
 
@@ -66,7 +66,7 @@ export class Workload {
     ];
   }
 
-  /** All members have these versions, so anybody may write the next ones. */
+  /** Called when all members have these versions, after which any member may write the next ones. */
   onAgreed(versions: Readonly<Record<string, number>>): void {
     for (const [name, key] of this.#keys) {
       if (name in versions) key.writer = undefined;

@@ -18,7 +18,7 @@ export class BoundsChecker implements Checker {
   static {
     BoundsChecker.prototype.settle = BoundsChecker.prototype.afterRun;
   }
-  /** The most members that any node has known, with spoofed ones. */
+  /** The largest number of members that any node has known, including spoofed ones. */
   #members = 0;
 
   packet(node: SimNode, bytes: Uint8Array, nowMs: number): void {

@@ -9,7 +9,7 @@ const BOUND_MS = 10_000;
 /** Checks that no process gets a broadcast twice, and that one reaches all when nothing is wrong. */
 export class BroadcastChecker implements Checker {
   readonly name = 'broadcast';
-  /** All that were heard: see keyOf(). */
+  /** All receipts of broadcasts so far, as keys from keyOf(). */
   readonly #heard = new Set<string>();
 
   /** The broadcasting member, and the outcomes of its requests. */
@@ -43,7 +43,10 @@ export class BroadcastChecker implements Checker {
   }
 }
 
-/** No member sends the same text twice, but two members may. A restarted node may hear a text again. */
+/**
+ * Identifies one receipt of a broadcast. No member sends the same text twice, but two members may. A restarted node may
+ * hear a text again.
+ */
 function keyOf({ name, life }: SimNode, from: string, text: string): string {
   return `${name} ${life} ${from} ${text}`;
 }

@@ -30,7 +30,8 @@ export class CalmChecker implements Checker {
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
     if (this.#since === undefined || !('member' in event) || event.type === 'probe') return;
-    // Nodes that list a spoofed member as dead and nodes that list it as left converge at their next exchange.
+    // Ignore events about spoofed members: nodes that list one as dead and nodes that list it as left converge at their
+    // next exchange.
     if (!this.#since.nodes.has(event.member.name)) return;
     throw new Error(
       `${this.name}: at ${nowMs} ms ${node.name} heard "${event.type}" of ${event.member.name}, and nothing had happened`,
@@ -51,8 +52,8 @@ export class CalmChecker implements Checker {
     let most = 0;
     if (members > 1) {
       for (const node of simulation.up) most += packetsIn(node, periods * periodMs);
-      // One member may have missed updates about another's process. It learns that with a ping, and announces it. To
-      // one or two others it may be new as well.
+      // Allow for some gossip: a member may have missed updates about another member's process. It finds that out with
+      // a ping and gossips the update, which may be new to one or two other members as well.
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }

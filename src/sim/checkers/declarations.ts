@@ -3,13 +3,13 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks every dead declaration of a running process. It must not be called a crash. And no observer may see that
- * process die more often than the present state of the network allows.
+ * Checks every dead declaration of a running process. Such a death must not be reported as a crash, and no observer may
+ * see that process die more often than the present state of the network allows.
  */
 export class DeclarationChecker implements Checker {
   readonly name = 'verdicts';
   readonly #simulation: Simulation;
-  /** By observer and subject. */
+  /** The number of deaths, by observer and subject. */
   readonly #deaths = new Map<string, number>();
   #deathsMax = 0;
 

@@ -38,7 +38,8 @@ export class OwnershipChecker implements Checker {
         const at = (table.rowsOffset + slot * ROW.stride) >>> 2;
         const incarnation = table.u32[at + (ROW.incarnation >>> 2)] as number;
         const id = table.u32[at + (ROW.nameId >>> 2)] as number;
-        // A member that has stopped since the last check may have raised it once more, so it has no limit.
+        // A member that has stopped since the last check has no limit, because it may have raised its incarnation once
+        // more.
         const highest = byId[id];
         if (highest === undefined || incarnation <= highest) continue;
         throw new Error(

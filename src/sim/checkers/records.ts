@@ -36,7 +36,7 @@ export class RecordChecker {
     const id = `${node.name} ${life}`;
     map.observer = (entry, isLocal) => {
       const latest = this.#latest.get(id);
-      // A dormant deletion that becomes active again keeps its time. Only new writes must be later.
+      // A dormant tombstone that becomes active again keeps its timestamp. Only new writes must have a later one.
       const isAwakened = isLocal && entry.kind === KIND.tombstone && decodeValue(entry.value)?.base.timeMs === 0;
       if (isLocal && !isAwakened && latest && compare(entry, latest) <= 0) {
         throw new Error(

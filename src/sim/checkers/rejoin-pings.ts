@@ -6,7 +6,10 @@ const PER_MEMBER_MAX = 4;
 /** Pings that the cluster may send in each second for each member that has failed, at the shortest rejoin interval. */
 const PER_FAILURE_MAX = 1.5;
 
-/** Bounds the search for failed members, which goes on while nothing else happens, and which other checkers leave out. */
+/**
+ * Checks the number of pings with which members look for failed members. These pings continue in an otherwise quiet
+ * cluster, and the other checkers do not count them.
+ */
 export class RejoinPings {
   readonly #sinceMs: number;
   readonly #before: number;

@@ -58,8 +58,8 @@ export class SuspicionChecker implements Checker {
     this.#compare('failed probes', after.failed - before.failed, failed);
     const ringFailed = ringProbes * lostDirectly * lostIndirectly;
     this.#compare('failed probes of neighbours', after.ringFailed - before.ringFailed, ringFailed);
-    // Ping and ack. For each indirect way: a request, a ping, an ack and its forwarding, or a nack. In
-    // addition, answers to probes that began before.
+    // A direct probe is a ping and an ack. Each indirect path adds a request, a ping, an ack and its forwarding, or a
+    // nack. There are also answers to probes that began before the check.
     const indirectly = 5 * ways;
     const unanswered = (probes + ringProbes) * lostDirectly;
     const packets =

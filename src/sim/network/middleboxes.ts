@@ -3,7 +3,7 @@ import type { Network } from './network.ts';
 
 /**
  * Stops the port proxy in front of a node (SimNode.isProxied) until the returned function is called. Its connections
- * are closed in order, as those of a process that ends.
+ * are closed gracefully, like those of a process that ends.
  */
 export function stopProxy(network: Network, node: SimNode): () => void {
   for (const stream of [...node.streams]) if (stream.isAccepted) stream.destroy();

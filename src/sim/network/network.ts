@@ -6,7 +6,7 @@ export type LatencyModel =
   | { readonly kind: 'fixed'; readonly ms: number }
   /** A minimum plus an exponential tail. Typical values: 0.2 + 0.3 for a quiet LAN, 20 + 10 for a WAN. */
   | { readonly kind: 'exponential'; readonly floorMs: number; readonly meanTailMs: number }
-  /** One of these delays at random: half of the measured round trips. */
+  /** A delay drawn at random from this list, which holds half of each measured round trip. */
   | { readonly kind: 'measured'; readonly ms: readonly number[] };
 
 /** Latency models for a LAN and a WAN. */

@@ -21,7 +21,7 @@ class Arrival implements Step {
   readonly #arrived: (arrival: Arrival) => void;
   readonly #free: (arrival: Arrival) => void;
 
-  /** One of the two is called with the outcome. */
+  /** Exactly one of the two callbacks is called: `arrived` when the packet is delivered, or else `free`. */
   constructor(arrived: (arrival: Arrival) => void, free: (arrival: Arrival) => void) {
     this.#arrived = arrived;
     this.#free = free;
@@ -36,7 +36,7 @@ class Arrival implements Step {
   }
 }
 
-/** All simulations of a thread share it, because many short ones follow each other in a search for bugs. */
+/** All simulations of a thread share this pool, because a search for bugs runs many short ones in a row. */
 const pool = new PacketPool();
 
 /** Sends packets between nodes through the simulated network. */

@@ -89,13 +89,13 @@ class SimStream implements StreamConnection {
   readonly #timeline: Timeline;
   readonly #node: SimNode;
   readonly #life: number;
-  /** The first message of this side breaks off in the middle and ends the stream. */
+  /** True when this side's first message will break off in the middle and end the stream. */
   #isBreaking: boolean;
   /** Pieces on their way to this side, in order. */
   readonly #arrivals: Arrival[] = [];
   /** When the last of them arrives. */
   #lastMs = 0;
-  /** Nothing that this side sends arrives any more. */
+  /** True when nothing that this side sends arrives any more. */
   #isSilent = false;
   /** This side has sent its last byte. */
   #isEnded = false;
@@ -156,7 +156,7 @@ class SimStream implements StreamConnection {
     this.end();
     this.#isDestroyed = true;
     this.#at(this.#timeline.nowMs, () => {
-      // Most streams have ended by now, and an error is expensive.
+      // Create the error only if it is needed: most streams have ended by now, and errors are expensive to create.
       if (!this.#hasHeardEnd) this.#hearEnd(new HearsayError('ERR_STREAM_FAILED', 'the stream was closed'));
     });
   }
@@ -190,7 +190,7 @@ class SimStream implements StreamConnection {
       node: other.#node,
       life: other.#life,
       run: () => other.#arrive(),
-      // When the process of the node has ended, its system answers.
+      // If the node's process has ended, its operating system refuses the data.
       drop: () => other.#refuse(other.#arrivals.shift()),
     });
   }

@@ -14,8 +14,8 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial capacity for names. A merge is interrupted when names need more space. With alternating backends this would
- * happen at different moments, because each backend has its own names.
+ * Initial capacity for names. It is large because a merge is interrupted when the names need more space. With
+ * alternating backends that would happen at different moments, because each backend has its own names.
  */
 const NAMES_MIN = 1024;
 
@@ -83,8 +83,8 @@ export class EngineMaker {
       startedMs: node.startedMs,
       ...this.#tuning,
       ...own,
-      // Coordinates change with each probe, which makes an idle cluster much slower to simulate. So they run only on
-      // request.
+      // Coordinates change with each probe, which makes an idle cluster much slower to simulate. So their layer runs
+      // only on request.
       layers: [
         ...layersOf({ ...this.#tuning, ...own }, hasZone).filter(
           ({ kind }) => kind !== coordinates && !lacks.includes(kind.name),

@@ -44,7 +44,7 @@ export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
   return {
     now: () => node.clockMs(timeline.nowMs),
     wallMs: () => node.wallMs(timeline.nowMs),
-    // Promises of an ended process may still continue.
+    // Ignore calls from an ended process, whose promises may still be running.
     soon: (run) => node.life === life && timeline.at(0, node, asInput(run)),
     after: (ms, run) => {
       // A timer may be cancelled while it is in the backlog.

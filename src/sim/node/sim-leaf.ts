@@ -10,7 +10,10 @@ import type { Step, Timeline } from '../time/timeline.ts';
 const NETWORK = 11;
 const PORT = 7946;
 
-/** Leaves of a simulation have no keys. So they can share this, and a hundred thousand of them stay small. */
+/**
+ * The packet codec of all leaves. Simulated leaves have no encryption keys, so they can share it, which keeps a hundred
+ * thousand of them small.
+ */
 const PLAIN = new PacketSeal({
   keyring: undefined,
   label: new Uint8Array(0),

@@ -46,7 +46,7 @@ export class SimNode {
   life = 0;
   /** When the current process began, by the node's wall clock. */
   startedMs = 0;
-  /** Until this time, everything that arrives has to wait. */
+  /** The virtual time at which the node's pause ends. Until then, everything that arrives has to wait. */
   pausedUntilMs = 0;
   /** CPU time for each step, ms. */
   stepMs = 0;

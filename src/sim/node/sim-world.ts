@@ -31,8 +31,8 @@ class WakeUp implements Step {
   }
 
   run(): void {
-    // The driver checks this too. But many of these steps are outdated, and the node is already in the
-    // processor's cache.
+    // The driver checks this too, but checking here is cheaper: many of these wake-ups are outdated, and the node is
+    // already in the processor's cache.
     if (this.node.dueMs === this.#dueMs) this.node.driver.wake(this.#dueMs);
   }
 }

@@ -6,9 +6,9 @@ export interface Version {
   readonly by: string;
   /** No reader may see it earlier. */
   readonly fromMs: number;
-  /** From then on, no reader may see an earlier version. */
+  /** From this time on, no reader may see an earlier version. */
   dueMs: number;
-  /** By the clock of each reader, ms since 1970. */
+  /** When the value expires, by the clock of each reader, ms since 1970. */
   readonly expiresMs?: number;
 }
 

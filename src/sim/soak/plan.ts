@@ -2,16 +2,16 @@ import type { MapOptions } from '../../state/map-options.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * A soak shortens the intervals of its maps. 80 s are 80 rounds of the tombstone collector, 13 TTLs of an owner, and
- * four times the retention of dormant tombstones, which is a week by default.
+ * A soak shortens the intervals of its maps, so that 80 s cover 80 rounds of the tombstone collector, 13 TTLs of an
+ * owner, and four times the retention of dormant tombstones, which is a week by default.
  */
 export const COLLECTOR_MS = 1000;
 export const OWNER_TTL_MS = 6000;
 const RETENTION_MS = 20_000;
-/** Small enough to be reached by the workload. */
+/** The limits of the maps, which are small enough for the workload to reach them. */
 export const LIMITS = { records: 40, ownRecords: 6, valueBytes: 200 } as const;
 
-/** The mix of one seed. */
+/** The configuration and workload that are drawn from one random seed. */
 export interface SoakPlan {
   readonly durationMs: number;
   readonly members: number;
@@ -20,7 +20,10 @@ export interface SoakPlan {
   readonly hasSlowMembers: boolean;
   /** The most that a member's clock is ahead, ms. */
   readonly skewMs: number;
-  /** Members open the second map and the registry at any time, and close the map again. Otherwise at their start. */
+  /**
+   * True when members open the second map and the registry at random times, and close the map again. Otherwise they
+   * open both at their start.
+   */
   readonly opensLate: boolean;
   /** Mean time between two changes of the members, ms. */
   readonly deployMs: number;
@@ -31,7 +34,10 @@ export interface SoakPlan {
   /** A listener writes all leases again when one expires. */
   readonly hasWritingListener: boolean;
   readonly hasRegistry: boolean;
-  /** Only what release 0.3.0 gets right is drawn and checked, for runs with members of it. */
+  /**
+   * True for a run that includes members of release 0.3.0. Only behaviour that this release gets right is then
+   * exercised and checked.
+   */
   readonly isMixed: boolean;
 }
 

@@ -5,7 +5,10 @@ import type { Cells } from './model.ts';
 
 /** The name of the one set, register and counter in each map. */
 export const CRDT = 'crdt';
-/** Far less than a burst of changes, which a consumer that keeps up must get all the same. */
+/**
+ * The capacity of the `subscribe()` loop. It is far less than a burst of changes, all of which a consumer that keeps up
+ * must still get.
+ */
 const CAPACITY = 4;
 
 /** Everything that a program can read of a map. */
@@ -22,7 +25,7 @@ export function readCells(map: ClusterMap): Map<string, string> {
   return cells;
 }
 
-/** The state of a map as its `subscribe()` loop adds it up. */
+/** The state of a map, reconstructed from the changes that its `subscribe()` loop delivers. */
 export class Mirror {
   readonly #cells: Map<string, string>;
   /** Since when each cell has differed from the map. */
@@ -33,7 +36,10 @@ export class Mirror {
     this.#follow(map).catch(failed);
   }
 
-  /** Says which cell has differed from the map for over `lagMs`. The event of an expiry comes after the fact. */
+  /**
+   * Says which cell has differed from the map for over `lagMs`. Some lag is needed because the event for an expiry
+   * comes after the value has expired.
+   */
   problemOf(state: Cells, nowMs: number, lagMs: number): string | undefined {
     const differedMs = new Map<string, number>();
     for (const id of new Set([...state.keys(), ...this.#cells.keys()])) {

@@ -14,11 +14,14 @@ export interface InterfaceAddress {
 
 export type Addresses = readonly InterfaceAddress[];
 
-/** In Go's order, which decides ties: by the index of the interface, and IPv4 first. */
+/**
+ * Returns this machine's addresses in Go's order, which decides ties: by the index of the interface, and IPv4 first.
+ */
 export function ownAddresses(): Addresses {
   const routed = /^(\S+)\t00000000\t(?:\S+\t){5}00000000\t/m.exec(linuxFile('/proc/net/route'))?.[1];
   const all = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
-    // Linux lists an address with the label eth0:1 under that label.
+    // Remove the label's suffix: Linux lists an address with the label eth0:1 under that label, and not under its
+    // interface eth0.
     const name = process.platform === 'linux' ? label.replace(/:.*/, '') : label;
     const index = Number(linuxFile(`/sys/class/net/${name}/ifindex`));
     return entries.map(({ address, cidr, internal: isInternal }) => {
@@ -30,7 +33,7 @@ export function ownAddresses(): Addresses {
   return all.sort((a, b) => a.rank - b.rank).map(({ one }) => one);
 }
 
-/** Empty on other systems. */
+/** Reads a file that only Linux has. Returns '' on other systems. */
 function linuxFile(path: string): string {
   try {
     return readFileSync(path, 'latin1');

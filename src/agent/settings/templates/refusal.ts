@@ -4,7 +4,7 @@ export function refusal(why: string): Refusal {
   return new Refusal(`address template: ${why}`);
 }
 
-/** Refuses a name that the table lacks. */
+/** Returns the table's entry for a name, or throws a Refusal when there is none. */
 export function lookUp<T>(table: Readonly<Record<string, T>>, name: string): T {
   if (Object.hasOwn(table, name)) return table[name] as T;
   throw refusal(`${JSON.stringify(name)} is not supported; use ${Object.keys(table).join(', ')}, or a plain address`);

@@ -4,7 +4,7 @@ import type { Addresses, InterfaceAddress } from './interfaces.ts';
 import { lookUp, refusal } from './refusal.ts';
 
 type Test = (one: InterfaceAddress) => boolean;
-/** `isKept` says for which result of a test an address stays: true for `include`. */
+/** Filters addresses. An address stays when the result of its test equals `isKept`, which is true for `include`. */
 type Selector = (all: Addresses, value: string, isKept: boolean) => Addresses;
 
 const NOT_FORWARDED =
@@ -25,7 +25,10 @@ const isLinkLocal: Test = ({ address }) => /^(169\.254\.|fe[89ab][0-9a-f]:)/.tes
 
 const TYPES: Record<string, Test> = { ip: () => true, ipv4: (one) => !isV6(one), ipv6: isV6 };
 const RFCS: Record<string, Test> = { 1918: within(RFC_1918), 6598: within(RFC_6598), 6890: isSpecial };
-/** An address matches when its device has all the given flags of devices, or when it has any given flag itself. */
+/**
+ * The tests for `flags`. An address matches when its device has all the given device flags, or when the address itself
+ * has any of the given address flags.
+ */
 const FLAGS: Record<string, { readonly device?: Test; readonly address?: Test }> = {
   up: { device: () => true },
   loopback: { device: ({ isInternal }) => isInternal, address: isLoopback },
@@ -63,7 +66,10 @@ function partsOf(value: string): string[] {
   return value.toLowerCase().split('|');
 }
 
-/** Appends the results for each value. So `exclude` with two values keeps an address that only one of them matches. */
+/**
+ * Filters by each value separately, and concatenates the results. So `exclude` with two values keeps an address that
+ * only one of them matches.
+ */
 function inTurn(testOf: (value: string) => Test): Selector {
   return (all, values, isKept) =>
     partsOf(values)

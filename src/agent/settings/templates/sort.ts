@@ -6,7 +6,7 @@ import { isSpecial, isV6 } from './select.ts';
 
 type Compare = (a: InterfaceAddress, b: InterfaceAddress) => number;
 
-/** Go sorts by insertion up to this length. */
+/** Go uses insertion sort for lists up to this length. */
 const INSERTION_MAX = 12;
 
 const ipOf = ({ address }: InterfaceAddress): Uint8Array => parseIp(address) as Uint8Array;
@@ -15,7 +15,7 @@ const inFamily =
   (a, b) =>
     isV6(a) === isV6(b) ? compare(a, b) : 0;
 
-/** The keys that do not compare an IPv4 with an IPv6 address, and so are no total order. */
+/** The sort keys that cannot compare an IPv4 with an IPv6 address, and so define only a partial order. */
 const PARTIAL_KEYS: Record<string, Compare> = {
   address: inFamily((a, b) => Buffer.compare(ipOf(a), ipOf(b))),
   size: inFamily((a, b) => a.prefixLength - b.prefixLength),
@@ -28,7 +28,10 @@ const KEYS: Record<string, Compare> = {
   type: (a, b) => Number(isV6(a)) - Number(isV6(b)),
 };
 
-/** `list` is a text such as `default,-size`. With a partial order the algorithm matters, so it is that of Go. */
+/**
+ * Sorts by the keys in `list`, such as `default,-size`. With a partial order the result depends on the algorithm, so
+ * this uses the same one as Go.
+ */
 export function sorted(all: Addresses, list: string): Addresses {
   const keys = list.split(',').map((text) => {
     const key = text.trim().toLowerCase();

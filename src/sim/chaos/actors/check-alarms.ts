@@ -2,7 +2,7 @@ import type { ActorEntry, Reminder } from './ledger.ts';
 
 /** Without a fault, an alarm runs within this time, whatever other alarms do, ms. */
 const LATE_MS = 1000;
-/** One that was set before the faults had healed may also wait for the next poll, ms. */
+/** An alarm that was set before the faults had healed may additionally wait for the next poll, ms. */
 const POLL_MS = 2000;
 /** The pause after a handler's first failure, ms. */
 const RETRY_MS = 1000;

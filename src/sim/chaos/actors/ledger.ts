@@ -1,7 +1,10 @@
 import type { ActorStore, actors, CallRefused } from '../../../actors/index.ts';
 import type { HostEvent, ProgramPort } from '../shards/hosts.ts';
 
-/** Each wallet pays one shop, so a fault touches such a pair or does not. */
+/**
+ * The number of wallet and shop pairs. Each wallet pays only its own shop, so a fault either affects a pair or leaves
+ * it alone.
+ */
 export const PAIRS = 8;
 /** The opening balance lasts through most runs. That matters because the calls of an empty wallet write nothing. */
 export const OPENING_CENTS = 200;
@@ -21,7 +24,7 @@ export interface Reminder {
   readonly id: string;
   readonly setAt: number;
   readonly at: number;
-  /** Its handler throws this often before it succeeds. */
+  /** The number of times that its handler throws before it succeeds. */
   readonly failures: number;
   /** The runs of the handler that have changed the state. */
   readonly runs: number[];
@@ -44,9 +47,9 @@ export type ActorEntry =
     }
   /** Faults begin. They may fail the calls of these pairs, and all calls that these hosts make. */
   | { readonly type: 'faults'; readonly pairs: readonly number[]; readonly hosts: readonly string[] }
-  /** The faults are over. A call that was sent into them may still end at its timeout. */
+  /** The faults are over. A call that was sent during them may still end at its timeout. */
   | { readonly type: 'over' }
-  /** The shards have settled since, so no call that begins from now on may fail. */
+  /** The shards have settled after the faults, so no call that begins from now on may fail. */
   | { readonly type: 'settled' }
   /** The faults ended HEALING_MS ago, so no call that has begun since may fail any more. `at` is ms since 1970. */
   | { readonly type: 'healed'; readonly at: number }

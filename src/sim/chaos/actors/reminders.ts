@@ -5,13 +5,16 @@ import type { Prng } from '../../../util/prng.ts';
 import type { ActorProgramPort, ActorSetup, Reminder } from './ledger.ts';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `reminder-${i}`);
-/** The handlers of these keys always fail, beside the others. */
+/** The keys whose alarm handlers always fail. They run alongside the healthy keys. */
 const [THROWING_KEY, HANGING_KEY] = ['throwing', 'hanging'];
-/** Longest times until an alarm, ms. The last is beyond what a host keeps in memory. */
+/**
+ * The upper bounds from which an alarm's delay is drawn, ms. The last is beyond the horizon that a host keeps in
+ * memory.
+ */
 const DELAYS_MS = [1, 500, 500, 9000];
 
 interface State {
-  /** The last one is that of the alarm. */
+  /** The alarms that were set, in order. The last one belongs to the actor's current alarm. */
   readonly reminders: Reminder[];
 }
 

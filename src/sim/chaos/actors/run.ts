@@ -5,9 +5,9 @@ import { checkActorLedger } from './check-ledger.ts';
 import { type ActorEntry, walletKey } from './ledger.ts';
 import type { ActorProgram } from './program.ts';
 
-/** No call that begins after a fault has ended fails later than this, ms. */
+/** Calls may keep failing for this long after a fault has ended, ms. */
 export const HEALING_MS = 5000;
-/** The load goes on for this long after that, ms. */
+/** The load continues for this long after HEALING_MS, ms. */
 const HEALED_LOAD_MS = 1500;
 const POLL_MS = 100;
 /** A new host stalls after this time, when the others have just heard of it, ms. */
@@ -16,7 +16,7 @@ const START_MS = 2;
 export const LOCKED_KEY = walletKey(0);
 
 export interface DatabaseFault extends Omit<HostFault, 'kind'> {
-  /** `databaseCut` drops all packets between the database and `hosts`. The others have no hosts. */
+  /** `databaseCut` drops all packets between the database and `hosts`. The other kinds do not use `hosts`. */
   readonly kind: 'databaseCut' | 'powerLoss' | 'lock';
 }
 
@@ -68,7 +68,8 @@ export class ActorRun {
     testbed.record({ type: 'over' });
     await Promise.all([
       ...[...hosts.names].map((name) => this.#checkReady(name)),
-      // The status cannot know of an operation that still hangs on a connection to the database.
+      // After a database fault, record no 'settled': the shards' status cannot show an operation that still hangs on a
+      // connection.
       hosts.settle().then(() => faults.some(isOfDatabase) || testbed.record({ type: 'settled' })),
       testbed.wait(HEALING_MS).then(() => testbed.record({ type: 'healed', at: testbed.wallMs })),
     ]);
@@ -136,7 +137,10 @@ export class ActorRun {
     }
   }
 
-  /** Overlapping faults move shards to each other's victims, so they touch all pairs. So does a start that stalls. */
+  /**
+   * Returns the pairs that the faults may affect. Overlapping faults move shards to each other's victims, so they
+   * affect all pairs, and so does a start that stalls.
+   */
   async #touchedPairs([fault, ...more]: readonly ActorFault[]): Promise<number[]> {
     const pairs = await this.#testbed.call(this.hosts.oldest, 'placement');
     const lockedShard = pairs[0]?.shards[0] as number;

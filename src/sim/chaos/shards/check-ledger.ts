@@ -3,7 +3,7 @@ import type { LedgerEntry, ShardSetup } from './ledger.ts';
 /** A write that has run. */
 interface Write {
   readonly id: number;
-  /** The hosts that have it in an open shard. Without one, any host may have it in a closed copy. */
+  /** The hosts that have this write in an open shard. If there is none, any host may have it in a closed copy. */
   readonly holders: Set<string>;
   /** Why it may be missing. */
   excuse: 'killed' | 'reported' | undefined;
