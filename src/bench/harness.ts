@@ -71,7 +71,7 @@ export interface MeasureOptions {
 }
 
 export const MEASURE: MeasureOptions = { roundMs: 100, rounds: 9 };
-/** Enough to run every line once. The numbers have no meaning. */
+/** The options for a smoke test, which are just enough to run every line once. The measured numbers have no meaning. */
 export const SMOKE: MeasureOptions = { roundMs: 0, rounds: 1 };
 
 const HASHED_RUNS = 3;

@@ -13,7 +13,7 @@ interface BenchFlags {
   readonly roundMs: number;
 }
 
-/** So many rounds give the ratio an interval of 96 %. */
+/** The number of rounds. With this many, the ratio gets a 96 % confidence interval. */
 const ROUNDS = 9;
 const NUMBER_WIDTH = 13;
 
@@ -69,7 +69,7 @@ async function run(filter: string, { json, roundMs }: BenchFlags): Promise<void>
     if (json) complain(`${count} ${id}`, '');
     else if (suite !== results.at(-1)?.suite)
       printLines(['', row(suite, 'native', 'TypeScript', 'speedup (96 % interval)')]);
-    // A case blocks the event loop. This turn lets the output drain, and a closed pipe end the run.
+    // A case blocks the event loop. Yield for one turn, so that the output can drain and a closed pipe can end the run.
     await new Promise(setImmediate);
     let result: CaseResult;
     try {

@@ -177,7 +177,7 @@ const wanted = new Set(
 for (const [group, commands] of Object.entries(GROUPS)) {
   for (const [name, { summary, load }] of Object.entries(commands)) {
     const command = wanted.has(name) ? await load() : new Command(name);
-    // Commands get the settings of the program only through copyInheritedSettings.
+    // Subcommands inherit the program's commander settings only through copyInheritedSettings().
     for (const part of command.commands) part.copyInheritedSettings(program);
     program.addCommand(command.summary(summary).helpGroup(group).copyInheritedSettings(program));
   }
@@ -185,7 +185,7 @@ for (const [group, commands] of Object.entries(GROUPS)) {
 
 acceptAnyCase(program);
 
-// The reader of a pipe may go before the end, as `head` does.
+// The reader of a pipe may close it before the output ends, as `head` does.
 process.stdout.on('error', () => process.exit(0));
 
 const [, , first, ...words] = process.argv;

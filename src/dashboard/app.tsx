@@ -83,7 +83,7 @@ function Top({ known }: { readonly known: Picture | undefined }) {
   );
 }
 
-/** On a phone the views scroll sideways. */
+/** Scrolls the navigation bar to a link. On a phone that bar scrolls sideways. */
 function showInNav(link: HTMLAnchorElement | null): void {
   const nav = link?.parentElement;
   if (link && nav) nav.scrollLeft = link.offsetLeft - nav.offsetLeft - (nav.clientWidth - link.clientWidth) / 2;
@@ -109,7 +109,7 @@ const SHOW: Readonly<Record<View, (known: Picture) => preact.JSX.Element>> = {
 
 let end = follow();
 
-/** With a new token everything is asked again. */
+/** Starts over with a new token, so that all data is requested again. */
 function restart(): void {
   end();
   end = follow();

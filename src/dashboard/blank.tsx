@@ -3,7 +3,7 @@ import { useToken, wantsToken } from './state/agent.ts';
 import { trouble } from './state/live.ts';
 import type { Picture } from './state/picture.ts';
 
-/** Before the first list of members has come. */
+/** Shown until the first member list has arrived. */
 export function Loading() {
   if (trouble.value)
     return (
@@ -21,7 +21,7 @@ export function Loading() {
   );
 }
 
-/** The agent knows nobody else. */
+/** Shown when the agent knows no other member. */
 export function Alone({ picture: { agent } }: { readonly picture: Picture }) {
   return (
     <div class="blank">

@@ -9,7 +9,10 @@ import { only } from './state/shell.ts';
 import { headline } from './state/verdict.ts';
 import { clock, num } from './text.ts';
 
-/** A small cluster has space to show each member's last hour, so it needs no summary. */
+/**
+ * The cluster size from which the headline has a summary of the last hour. A smaller cluster has room to show each
+ * member's last hour instead.
+ */
 const PULSE_FROM = 40;
 
 const STATES: readonly (readonly [StateLetter, 'alive' | 'suspected' | 'failed' | 'left'])[] = [
@@ -19,7 +22,10 @@ const STATES: readonly (readonly [StateLetter, 'alive' | 'suspected' | 'failed' 
   ['l', 'left'],
 ];
 
-/** The two answers that most visits want. It stands on every view, in the same place. */
+/**
+ * The headline, which says whether the cluster is healthy and whether the members agree. It is in the same place in
+ * every view.
+ */
 export function Headline() {
   const known = picture.value;
   const counts = known?.members.counts();
@@ -84,7 +90,7 @@ function CountList({ known, counts }: { readonly known: Picture; readonly counts
   );
 }
 
-/** One member cannot know what all others know. It asks them, and says how many agree. */
+/** Shows how many members agree on the member list. The agent cannot know that by itself, so it asks them. */
 function Asked({ known }: { readonly known: Picture }) {
   const { agreement } = known.summary;
   if (!agreement) return <span class="asked">asking whether everybody agrees …</span>;

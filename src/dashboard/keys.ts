@@ -3,7 +3,7 @@ import { VIEWS } from './state/route.ts';
 import { go, route } from './state/shell.ts';
 import { toggleHold } from './views/events.tsx';
 
-/** Keys that work everywhere on the page; those of the field are in the field. */
+/** Handles the keyboard shortcuts that work everywhere on the page. The member field handles its own. */
 export function onKey(event: KeyboardEvent): void {
   const { key, target } = event;
   if (event.ctrlKey || event.metaKey || event.altKey) return;
@@ -20,11 +20,11 @@ export function onKey(event: KeyboardEvent): void {
     if (item) go(view);
   } else if (key === '/') {
     const field = searchField();
-    // At once, or the first letters of somebody who types fast are lost.
+    // Focus synchronously, or the first letters of a fast typist would be lost.
     if (field) field.focus();
     else {
       go('events');
-      // Its field is there after it was drawn.
+      // The search field of that view exists only after the view was rendered.
       requestAnimationFrame(() => searchField()?.focus());
     }
   } else if (key === 'p' && view === 'events' && picture.value) toggleHold(picture.value);

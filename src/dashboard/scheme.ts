@@ -27,7 +27,10 @@ const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 export const palette = signal<Palette>(read());
 export const isDark = signal(false);
 
-/** The stylesheet has both colours of each name; a canvas needs the one that holds now. */
+/**
+ * Reads the palette of the current colour scheme. The stylesheet has a light and a dark colour for each name, and a
+ * canvas needs the active one.
+ */
 function read(): Palette {
   const probe = document.createElement('i');
   root.append(probe);

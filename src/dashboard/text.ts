@@ -12,7 +12,7 @@ export function many(count: number, one: string, more = `${one}s`): string {
   return `${num(count)} ${count === 1 ? one : more}`;
 }
 
-/** One digit after the point below 10, none above: `0.4`, `17`. Nothing is `0`. */
+/** Formats a number with one decimal below 10, and none above: `0.4`, `17`. Zero is `0`. */
 export function short(value: number): string {
   return value > 0 && value < 9.95 ? value.toFixed(1) : num(value);
 }
@@ -32,7 +32,7 @@ export function age(ms: number): string {
   return many(Math.floor(seconds / 86_400), 'day');
 }
 
-/** Time of day where the reader is: `07:40:50`. */
+/** The time of day in the user's time zone: `07:40:50`. */
 export function clock(at: number): string {
   return new Date(at).toTimeString().slice(0, 8);
 }

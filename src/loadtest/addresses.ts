@@ -45,7 +45,10 @@ export function indexOfName(name: string): number {
   return Number(name.slice(1));
 }
 
-/** The same by its id, without a string for each of a million dead declarations. */
+/**
+ * Like indexOfName(), but takes the name's interned id. That avoids creating a string for each of a million dead
+ * declarations.
+ */
 export function indexOfInterned(names: Interner, id: number): number {
   const start = stringOffset(names, id);
   let index = 0;

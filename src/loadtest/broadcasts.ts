@@ -2,7 +2,7 @@ import type { Tally } from '../layers/broadcast/tally.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 
-/** Bytes that cannot be compressed, so they can be found in a packet. */
+/** The payload of broadcasts. It is incompressible, so that it appears unchanged in a packet and can be found there. */
 const TEXT = Buffer.from(Uint8Array.from({ length: 1000 }, (_, i) => (i * i * 7919) >> 3));
 /** Copies are recognized by the end of the text. There may be membership updates in the same packet. */
 const END = TEXT.subarray(-16);
@@ -20,7 +20,7 @@ export function timedMessage(sentMs: number): Uint8Array {
 /** Counts when broadcasts reach the nodes, and when their senders know it. */
 export class Broadcasts {
   #counts = newCounts();
-  /** When messages were sent that have no report yet, by the sender and its request. */
+  /** The send time of each message that has no report yet, keyed by its sender and request. */
   readonly #sent = new Map<string, number>();
 
   sent(node: number, request: number, atMs: number): void {

@@ -3,7 +3,7 @@ import { bytesOf } from '../util/bytes.ts';
 import { encodeSuspect } from '../wire/messages.ts';
 import { nameOf } from './addresses.ts';
 
-/** Hands a node the suspicion of the first node, which it has to refute to all others. */
+/** Injects into an engine a false suspicion from the first node, which this engine then has to refute to all others. */
 export function suspectFalsely(engine: GossipEngine, nowMs: number): void {
   const accuser = engine.member(nameOf(0));
   if (accuser === undefined) return;

@@ -20,12 +20,12 @@ export interface LoadNode extends NodeView {
   held: { readonly from: Address; readonly bytes: Uint8Array }[];
   /** When the engine has to be called, ms of this thread's clock. */
   dueMs: number;
-  /** When each wheel of the scheduler will check the node. This may be earlier. */
+  /** The time at which each wheel of the scheduler will next check the node. It may be earlier than `dueMs`. */
   urgentMs: number;
   periodicMs: number;
   /** True when the engine led its slice at the end of its last turn. */
   isLeader: boolean;
-  /** The entries of the table's journal before this one were counted. */
+  /** The index of the first entry in the table's journal that has not been counted yet. */
   journalRead: number;
   /** True when the socket has handled a datagram on the fast path, and the engine has not acted on it yet. */
   hasUpdates: boolean;

@@ -70,7 +70,10 @@ export class LoadThread {
   readonly #broadcasts = new Broadcasts();
   #dropsBefore = 0;
   #sentBefore = 0;
-  /** Packets that the sockets have passed on, and all that they had received when timers were last handled. */
+  /**
+   * The number of packets that the sockets have passed on, and the number that they had received when timers were last
+   * handled.
+   */
   #received = 0;
   #receivedBefore = 0;
   #pendingJoins: LoadNode[] = [];
@@ -122,7 +125,8 @@ export class LoadThread {
       this.#nodes.push(node);
       this.#byIndex[index] = node;
     }
-    // To create thousands of nodes takes long. So they start afterwards, and no timer is late.
+    // Creating thousands of nodes takes long, so start them only after all are created. Otherwise their timers would be
+    // late.
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.start(now));
     this.#wake();
   }
@@ -179,8 +183,8 @@ export class LoadThread {
       layers: [{ kind: broadcast }, ...(meta ? [{ kind: zoneLayer }] : [])],
       ...(meta && { meta }),
       sharesProcess: true,
-      // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
-      // in the names that they share.
+      // Give all nodes the same key for hashing. Members agree on one key only after some exchanges, and until then the
+      // nodes would overwrite each other's cached hashes in their shared store of names.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
       heartbeats: this.#heartbeats.keeper(index),
       keyring: this.#keyring,
@@ -226,7 +230,7 @@ export class LoadThread {
     this.#nodes.forEach(noteView);
   }
 
-  /** The clock runs again. Call this on all threads at the same time, or some members seem to be dead. */
+  /** Restarts the nodes' clock. Call this on all threads at the same time, or some members will appear dead. */
   go(): void {
     this.#time.go();
     this.#heartbeats.setClock(this.#time.nowMs);
@@ -358,7 +362,7 @@ export class LoadThread {
     return Math.floor(this.#time.nowMs);
   }
 
-  /** The same on the clock that all threads share. */
+  /** Converts this thread's time to the clock that all threads share. */
   #shared(nowMs: number): number {
     return TIME_ORIGIN_MS + this.#time.toClock(nowMs);
   }
@@ -423,7 +427,7 @@ export class LoadThread {
       },
       connect: (index, to, timeoutMs, done) => {
         // The system of a killed node would refuse connections, but the thread's listener would accept them. So refuse
-        // here, and apply faults here too: a translated stream does not show its sender.
+        // here, and apply faults here too: after address translation, the receiver cannot tell a stream's sender.
         const target = indexOf(to.ip);
         if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
           setImmediate(done, new Error('connection refused'));

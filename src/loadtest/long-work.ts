@@ -1,4 +1,7 @@
-/** After so much long work the event loop continues, so that packets and timers get their time, ms. */
+/**
+ * After this much time of long-running work, control returns to the event loop so that packets and timers are handled,
+ * ms.
+ */
 const PASS_MS = 8;
 /** A node may continue for this long before others get their turn, ms. */
 export const SLICE_MS = 50;
@@ -12,7 +15,7 @@ export class LongWork {
   readonly #now: () => number;
   readonly #nextPass: (run: () => void) => void;
   readonly #waiting: (() => void)[] = [];
-  /** What the node that has the thread wants to do next, and how long it has worked. */
+  /** The next steps of the node that is running now, and how long it has worked in this time slice. */
   readonly #continued: (() => void)[] = [];
   #sliceMs = 0;
   #isRunning = false;

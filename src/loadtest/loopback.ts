@@ -6,7 +6,9 @@ import type { Address } from '../util/address.ts';
 import { ipOf } from './addresses.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
-/** A port that is free for TCP may be taken for UDP. */
+/**
+ * Number of attempts to find a port. Several may be needed, because a port that is free for TCP may be taken for UDP.
+ */
 const PORT_ATTEMPTS = 20;
 
 /** True when 127.0.0.1 is the only loopback address, as on macOS. Linux has all of 127.0.0.0/8. */
@@ -18,8 +20,8 @@ export async function hasOneLoopbackAddress(): Promise<boolean> {
 }
 
 /**
- * Address translation for such a system. Engines keep their own addresses, so that limits per host work as
- * on Linux, and each node has its own port of 127.0.0.1.
+ * Address translation for a system whose only loopback address is 127.0.0.1. Engines keep their own addresses, so that
+ * limits per host work as on Linux, and each node has its own port of 127.0.0.1.
  */
 export class PortPerNode {
   readonly #listeners: TcpEndpoint[] = [];

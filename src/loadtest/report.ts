@@ -26,8 +26,8 @@ export interface LoadTestReport {
   readonly refutedMs?: number | undefined;
   readonly killed: number;
   /**
-   * Times from the kill, ms: the first dead declaration of each killed node, and the dead declaration of every live
-   * observer about each.
+   * Times since the kill, ms: until each killed node was first declared dead, and until each live observer declared
+   * each killed node dead.
    */
   readonly first: Quantiles | undefined;
   readonly every: Quantiles | undefined;
@@ -78,7 +78,7 @@ export interface BroadcastReport {
   readonly expected: number;
   readonly delivered: number;
   readonly counted: number;
-  /** Packets with the message for each delivery. */
+  /** The number of packets that carried the message, per delivery. */
   readonly copies: number;
   /** Ms from the sending to each delivery, and until the sender knew who had the message. */
   readonly arrivals: Quantiles | undefined;

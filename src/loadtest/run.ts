@@ -66,15 +66,16 @@ const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
- * Joins at the same time per thread. Each join waits for its own turns, and most of them for the node through which all
- * join.
+ * Maximum number of concurrent joins per thread. Each join waits for the turns of its own node, and most also wait for
+ * the one node through which all join.
  */
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal kills spare nodes REHEARSAL_KILLS times, each time one per NODES_PER_SPARE other nodes. A smaller
- * cluster has no spares, because failed members count against the majority that confirms the next death.
+ * The rehearsal kills spare nodes REHEARSAL_KILLS times, each time one spare per NODES_PER_SPARE other nodes. A cluster
+ * with fewer nodes than that has no spares, because failed members count against the majority that confirms the next
+ * death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -132,7 +133,7 @@ class LoadFleet implements Stage {
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
-  /** Nodes that each kill of the rehearsal takes. They have the highest indexes. */
+  /** The number of spare nodes that each kill of the rehearsal stops. They have the highest indexes. */
   readonly #spares: number;
   #joinMs: number | undefined;
   #refutedMs: number | undefined;
@@ -314,7 +315,10 @@ class LoadFleet implements Stage {
     await this.untilViews(REHEARSAL_MS_MAX);
   }
 
-  /** On a slow machine the backlog of one phase would otherwise be added to the next. */
+  /**
+   * Waits until timers fire on time again. On a slow machine the backlog of one phase would otherwise be added to the
+   * next.
+   */
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => {
       this.#resetCounters();

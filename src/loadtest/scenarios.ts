@@ -12,7 +12,7 @@ export interface Stage {
   joinAll(limitMs: number): Promise<void>;
   restart(indices: readonly number[]): void;
   pause(indices: readonly number[], ms: number): void;
-  /** Has live nodes suspected. Ends when every node has their refutations, or the time is over. */
+  /** Injects false suspicions of these live nodes. Ends when every node has their refutations, or the time is up. */
   suspect(indices: readonly number[], limitMs: number): Promise<void>;
   fault(fault: Fault | undefined): void;
   /** A random node sends a message to all others. */
@@ -78,7 +78,7 @@ function faulty(name: string, what: string, ratio: number, oneWay: boolean, peri
       const nodes = stage.pick(Math.max(1, Math.round(stage.nodes / 100)));
       stage.fault({ kind: 'some', nodes, ratio, oneWay, periodMs });
       await stage.wait(durationMs);
-      // Many nodes have declared them dead already.
+      // Expect no declarations for this kill, because many nodes have already declared these nodes dead.
       stage.kill(nodes, false);
       stage.fault(undefined);
       await stage.untilViews(VIEWS_MS);
@@ -116,7 +116,7 @@ export const SCENARIOS: readonly Scenario[] = [
     run: async (stage, durationMs) => {
       const nodes = stage.pick(Math.min(stage.nodes - 1, Math.max(1, Math.floor(durationMs / 1000))));
       for (const index of nodes) {
-        // The node restarts before all others can know.
+        // Expect no declarations for this kill, because the node restarts before all others can know of it.
         stage.kill([index], false);
         await stage.wait(500);
         stage.restart([index]);

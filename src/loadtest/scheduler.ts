@@ -9,7 +9,7 @@ const PAUSED_PACKETS_MAX = 256;
 /** Maximum number of turns of nodes in one call of run(). A leader's turn sends to its whole slice, and counts more. */
 const TURNS_MAX = 24;
 const LEADER_TURNS = 12;
-/** Periodic work that has waited for so long gets one turn in each call. */
+/** Periodic work that has waited this long gets one turn in each call of run(), ms. */
 const WAIT_MS_MAX = 1000;
 
 /**
@@ -70,7 +70,7 @@ export class Scheduler {
    */
   schedule(node: LoadNode): void {
     const { dueMs, engine } = node;
-    // A new leader may be waiting in the wheel of periodic work.
+    // A node that has just become a leader may still be waiting in the wheel of periodic work, so schedule it afresh.
     if (engine.isLeader && !node.isLeader) node.periodicMs = NEVER_MS;
     node.isLeader = engine.isLeader;
     if (dueMs > engine.urgentUntilMs) this.#plan(node, dueMs);
@@ -131,7 +131,7 @@ export class Scheduler {
     if (node.urgentMs <= nowMs) node.urgentMs = NEVER_MS;
     if (node.periodicMs <= nowMs) node.periodicMs = NEVER_MS;
     this.deliver(node);
-    // Most timers belong to probes that were answered in the meantime.
+    // The node is often not due any more, because most timers belong to probes that were answered in the meantime.
     if (node.dueMs > nowMs) {
       this.schedule(node);
       return;

@@ -36,7 +36,7 @@ export class ThreadProgress {
   lagMs(nowMs: number, isDrained: boolean): number {
     if (isDrained) {
       this.#memory[this.#at + DRAINED] = this.#calledMs;
-      // We have read what the others had sent until then.
+      // This thread has now read everything that the other threads had sent up to that time.
       this.#horizonMs = this.#slowestMs;
     }
     this.#calledMs = nowMs;
@@ -44,12 +44,12 @@ export class ThreadProgress {
     return Math.max(0, Math.min(LAG_MS_MAX, Math.floor(nowMs - this.#horizonMs - SLACK_MS)));
   }
 
-  /** Slice leaders of this thread are late, and will have sent their updates by this time. */
+  /** The time by which this thread's late slice leaders will have sent their updates. */
   set busyUntilMs(ms: number) {
     this.#memory[this.#at + BUSY_UNTIL] = ms;
   }
 
-  /** The same for all threads. */
+  /** The latest such time among all threads. */
   get busyUntilMs(): number {
     return this.#all(BUSY_UNTIL, Math.max);
   }

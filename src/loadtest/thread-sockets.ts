@@ -120,9 +120,9 @@ export class ThreadSockets {
   }
 }
 
-/** A socket delivers at least so many packets before timers have their turn, if it has them. */
+/** A socket delivers at least this many packets, if it has them, before timers get to run. */
 export const PASS_PACKETS = 256;
-/** The sender of a packet. The socket copies it. */
+/** A reusable buffer for the source IP of a packet. The socket copies it. */
 const SOURCE_IP = new Uint8Array(4);
 /** Maximum number of streams that others may have open to the nodes of one thread. */
 const STREAMS_MAX = 4096;

@@ -91,7 +91,7 @@ export interface Sample {
   readonly declarations: Uint32Array | undefined;
   readonly declarationCount: number;
   readonly firsts: readonly (readonly [node: number, ms: number])[];
-  /** Dead declarations of healthy observers about live nodes, and the names of these nodes. */
+  /** The number of times that healthy observers declared live nodes dead, and the names of those nodes. */
   readonly falsePositives: number;
   readonly accused: readonly number[];
   readonly suspicions: number;

@@ -2,7 +2,10 @@ import type { EngineKernels } from '../kernels/contract.ts';
 import { TABLE } from '../kernels/layout.ts';
 import type { Sample } from './types.ts';
 
-/** A copy of what a sample needs of a node's table. To read thousands of tables would stall their thread. */
+/**
+ * A copy of what a sample needs of a node's table. It is copied because reading thousands of tables at once would stall
+ * their thread.
+ */
 export interface NodeView {
   /** The members that it knows as alive or suspect. */
   viewSize: number;

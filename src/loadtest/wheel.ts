@@ -9,7 +9,10 @@ export const WHEEL_SPAN_MS = 4096;
 export class Wheel<T> {
   readonly #places: T[][] = Array.from({ length: WHEEL_SPAN_MS }, () => []);
   #size = 0;
-  /** There are no entries before this time. `#next` entries of this time were removed already. */
+  /**
+   * The wheel's current time, before which there are no entries. `#next` counts the entries of this time that were
+   * already removed.
+   */
   #atMs: number;
   #next = 0;
 

@@ -7,8 +7,8 @@ import { shardMetrics } from './shards.ts';
 import type { Metric } from './text.ts';
 
 /**
- * What an operator wants to know of a node, from its statistics. No metric has members' names as labels: with
- * 10,000 members that would be 10,000 series for each metric, on each of them.
+ * The metrics of a node, from its statistics. No metric has members' names as labels: with 10,000 members that would be
+ * 10,000 series for each metric, on each member.
  */
 export function clusterMetrics({
   backend,
@@ -148,10 +148,13 @@ export function clusterMetrics({
   ];
 }
 
-/** Maximum number of zones with values of their own. Anybody can invent zones, so only the largest count. */
+/**
+ * Maximum number of zones that get their own metric series. Any member can invent zones, so only the largest ones are
+ * included.
+ */
 const ZONES_MAX = 64;
 
-/** The lines from the zone of a node to the others. Without values for a node without a zone. */
+/** The metrics of the links from this node's zone to the other zones. They have no values for a node without a zone. */
 export function zoneMetrics(zones: readonly ZoneInfo[]): Metric[] {
   const others = zones.some(({ isOwn }) => isOwn) ? zones.filter(({ isOwn }) => !isOwn) : [];
   const largest = others.sort((a, b) => b.members - a.members).slice(0, ZONES_MAX);

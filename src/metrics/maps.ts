@@ -4,7 +4,10 @@ import type { Metric } from './text.ts';
 
 type MapUsage = NonNullable<ClusterStats['maps']>[number];
 
-/** Maps with series of their own. A program may open one for each tenant, so the fullest come first. */
+/**
+ * Maximum number of maps that get their own metric series. A program may open a map for each tenant, so the fullest
+ * maps take priority.
+ */
 export const MAPS_MAX = 256;
 
 export function mapMetrics(all: readonly MapUsage[]): Metric[] {

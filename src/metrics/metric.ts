@@ -13,7 +13,7 @@ export function counter(name: string, help: string, values: Values): Metric {
   return { name, type: 'counter', help, samples: samplesOf(values) };
 }
 
-/** `counts` has one number more than `bounds`: for all that is above the last one. */
+/** Builds a histogram. `counts` has one more entry than `bounds`, for the values above the last bound. */
 export function histogram(
   name: string,
   help: string,

@@ -19,7 +19,7 @@ export interface PoolInput {
 /** The result of a job: an opened message, the reason why it cannot be opened, or a packed message. */
 export type PoolOutput = OpenOutcome | { readonly packed: Uint8Array };
 
-/** The list of about 15,000 members. */
+/** The largest answer that is decoded without the pool, bytes. That is a member list of about 15,000 members. */
 export const ANSWER_BYTES_MAX = 2 * 1048576;
 
 const coders = new Map<BackendName, Coders>();
@@ -30,8 +30,8 @@ export function runJob({ backend, job }: PoolInput): PoolOutput {
 }
 
 /**
- * Opens an answer to a request of ours on this thread, when C++ can do it in about 10 ms. A join waits for
- * it, and starting the pool's thread takes twenty times as long. undefined: it is a job for the pool.
+ * Decodes the answer to one of our requests on this thread, if C++ can do it in about 10 ms. A join waits for it, and
+ * starting the pool's thread takes twenty times as long. Returns undefined when the pool must do the job.
  */
 export function openAnswer(backend: BackendName, job: OpenJob): OpenOutcome | undefined {
   return backend === 'native' && !job.acceptor ? openIfSmall(job, codersFor(backend), ANSWER_BYTES_MAX) : undefined;

@@ -12,8 +12,8 @@ export function providePiscina(bundled: () => typeof Piscina): void {
 }
 
 /**
- * Reads the worker file, which takes too long to wait for the first large stream. Returns false when it
- * cannot be loaded.
+ * Loads the worker file in advance, because that would take too long when the first large stream arrives. Returns false
+ * when it cannot be loaded.
  */
 export function preparePiscina(workerFile: string): boolean {
   try {

@@ -71,7 +71,7 @@ export class JobPool {
     return openAnswer(backend, job) ?? ((await this.#run({ backend, job })) as OpenOutcome);
   }
 
-  /** The compress message around a message. */
+  /** Wraps a message in a `compress` message. */
   async pack(backend: BackendName, job: PackJob): Promise<Uint8Array> {
     return ((await this.#run({ backend, job })) as { packed: Uint8Array }).packed;
   }
@@ -108,7 +108,8 @@ function largeBuffers(input: PoolInput): ArrayBuffer[] {
 }
 
 async function openThreads(workerFile: string): Promise<Threads> {
-  // piscina would keep the job of a thread that cannot start, and reject it unhandled at its end.
+  // Check the permission first: if a thread cannot start, piscina keeps its job, and rejects it with an unhandled error
+  // when the pool ends.
   if (process.permission?.has('worker') === false) throw new Error('worker threads are not permitted');
   const options = { name: 'work', minThreads: 0, maxThreads: THREADS, idleTimeout: IDLE_MS };
   const pool = openPiscina(workerFile, {

@@ -232,7 +232,7 @@ export class Claims {
     const copies = this.#copies;
     const { hosts, port } = this.#context;
     if (phase !== 'open' && phase !== 'packed' && phase !== 'doubt') return;
-    // Of two copies in doubt, only one travels.
+    // If both copies are in doubt, only one of the two hosts offers its copy to the other.
     if (phase === 'doubt' && (compareEpochs(epoch, own.epoch) || (host.name < port.node ? 1 : -1)) < 0) return;
     if (host.version) {
       own.rival = host;

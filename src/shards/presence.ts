@@ -142,7 +142,8 @@ export class Presence {
         else this.learn(generation);
         if (generation !== this.#observed) {
           if (roundOf(generation) >= roundOf(this.#observed)) resolve(true);
-          // Any two quorums share a host. Without a quorum, one reply suffices from a host that was not away itself.
+          // Replies from a quorum prove that no claim was missed, because any two quorums share a host. Without a
+          // quorum, one reply suffices from a host that was not away itself.
         } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
         return reply;
       });

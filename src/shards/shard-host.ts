@@ -117,7 +117,7 @@ export class ShardHost {
     context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs, ...storage });
     this.#store?.attach(this.standby);
     hooks?.attach(this.#actorPort());
-    // The other hosts should know the identity of the store before the first claim.
+    // Check the store at once, so that the other hosts know its identity before the first claim.
     if (this.#store) context.after(0, () => this.#store?.check());
   }
 
@@ -363,7 +363,7 @@ export class ShardHost {
     }
     if (!hasQuorum) copies.suspend(copy);
     if (copy.isBusy) {
-      // A shard that has been open still gets its `lose`.
+      // Do not drop a copy that is open or closing, because it still has to get its `lose`.
       if (discard === 'timeout' && copy.phase !== 'open' && copy.phase !== 'closing') copies.drop(copy, discard);
     } else if (copy.phase === 'open' && (discard || copy.isSuspended)) void copies.work(copy, () => copies.close(copy));
     else if (discard) copies.drop(copy, discard);

@@ -24,7 +24,10 @@ export class Wait {
     this.#goal = goal;
   }
 
-  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
+  /**
+   * Polls until the wait is over or `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID when
+   * this host's `count` or store differs from that of the others.
+   */
   async run(signal: AbortSignal | undefined): Promise<void> {
     const group = this.#group;
     const { context } = group;

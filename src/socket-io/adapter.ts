@@ -10,9 +10,9 @@ import {
 import { copyOf, type Envelope } from './batch.ts';
 import type { Bus, Endpoint } from './bus.ts';
 
-/** Other servers that one namespace keeps track of. */
+/** Maximum number of other servers that one namespace keeps track of. */
 export const SERVERS_MAX = 4096;
-/** In place of the response of a server that does not have the namespace. */
+/** A marker that stands for the response of a server that does not have the namespace. */
 const ABSENT = Symbol('absent');
 /** The methods for this server's own clients. */
 const local = Adapter.prototype;
@@ -24,8 +24,8 @@ export interface Namespace {
 }
 
 /**
- * The adapter of one namespace. The base class has the requests and their responses. It would serve local
- * clients only after an await, so the methods that affect them are replaced with synchronous ones.
+ * The adapter of one namespace. The base class implements requests and their responses. It would serve local clients
+ * only after an await, so the methods that affect them are replaced with synchronous ones.
  */
 export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpoint {
   protected override readonly uid: string;
@@ -45,7 +45,7 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     super.init();
   }
 
-  /** The constructor has announced this server, because Socket.IO 4.8.1 never calls init(). */
+  /** Does nothing. The constructor has already announced this server, because Socket.IO 4.8.1 never calls init(). */
   override init(): void {}
 
   override close(): void {
@@ -107,14 +107,15 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
       return;
     }
     if (type === MessageType.BROADCAST && message.data.requestId === undefined) {
-      // The base class would append an offset for connection state recovery. It only learns of the sender.
+      // Deliver the broadcast ourselves, because the base class would append an offset for connection state recovery.
+      // Give it only a heartbeat, so that it learns of the sender.
       this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
       const { packet, opts } = message.data;
       local.broadcast.call(this, packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) });
       return;
     }
     if (type === MessageType.SERVER_SIDE_EMIT_RESPONSE && 'isAbsent' in message.data) message.data.packet = ABSENT;
-    // It passes responses on to onResponse().
+    // The base class's onMessage() passes responses on to onResponse().
     this.onMessage(message as ClusterMessage);
   }
 
@@ -135,11 +136,14 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
 
   protected override async doPublishResponse(requester: string, response: ClusterResponse): Promise<void> {
     const member = this.#members.get(requester);
-    // Otherwise the requester has gone, and nobody waits for the response.
+    // If the member is unknown, the requester has gone and nobody waits for the response.
     if (member !== undefined) this.#bus.publish(response, member);
   }
 
-  /** Comes before the local effect, whose listeners may emit events of their own. */
+  /**
+   * Sends an operation to the other servers. Call it before applying the operation locally, because local listeners may
+   * emit events of their own.
+   */
   #forward(type: MessageType, { rooms, except = new Set(), flags }: BroadcastOptions, fields: object): void {
     if (flags?.local) return;
     this.publish({
@@ -148,7 +152,10 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     } as ClusterMessage);
   }
 
-  /** The base class knows only the servers that it has heard in this namespace. */
+  /**
+   * Tells the base class about all servers of the topic. By itself, it knows only those that it has heard from in this
+   * namespace.
+   */
   #includeAllServers(): void {
     for (const [member, uid] of this.#bus.servers.list())
       this.receive(member, { type: MessageType.HEARTBEAT, uid, nsp: this.#name });

@@ -26,7 +26,7 @@ export interface Batch {
 
 /** A message that is ready to be sent. */
 export interface Entry {
-  /** For a plain event: its sender and recipients, which a run of events shares. Else NO_HEAD. */
+  /** For a plain event: its sender and recipients, which consecutive events often share. Otherwise NO_HEAD. */
   readonly head: string;
   /** The event's arguments or the whole message, then the list of attachments. */
   readonly text: string;
@@ -61,7 +61,10 @@ export function copyOf(args: readonly unknown[]): unknown[] {
   return copy;
 }
 
-/** Most messages are plain events, and their envelope is longer than most arguments. */
+/**
+ * Splits a message into a head and a body, so that repeated heads can be omitted. Most messages are plain events, whose
+ * envelope is usually longer than their arguments.
+ */
 function split(message: Envelope): [head: string, body: unknown] {
   if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return [NO_HEAD, message];
   const { opts, packet } = message.data;
@@ -91,7 +94,8 @@ function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array]
   let copy: Fields | undefined;
   if (typeof toJSON === 'function') {
     if (callsToJson) return withoutBinary(toJSON.call(value, path.at(-1) ?? ''), path, found, false);
-    // This is the result of a toJSON(), on which JSON.stringify() must not call it again.
+    // The value is already the result of a toJSON(), so remove that method to keep JSON.stringify() from calling it
+    // again.
     copy = (Array.isArray(value) ? [...value] : { ...value, toJSON: undefined }) as Fields;
   }
   for (const key of Object.keys(fields)) {
@@ -151,7 +155,7 @@ function jsonOf(text: string): unknown {
   }
 }
 
-/** Follows own properties only, so a path cannot reach a prototype. */
+/** Puts an attachment at its path. It follows own properties only, so a path cannot reach a prototype. */
 function attach(root: unknown, path: readonly unknown[], bytes: Uint8Array): boolean {
   let holder = root;
   for (const [i, key] of path.entries()) {

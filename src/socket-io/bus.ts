@@ -27,7 +27,7 @@ export class Bus {
   readonly #toAll = new Batcher((entries) => this.#broadcast(entries));
   /** Responses, by member. */
   readonly #toOne = new Map<string, Batcher>();
-  /** The last broadcast of each member. */
+  /** The sender and sequence number of each member's last broadcast. */
   readonly #last = new Map<string, Pick<Batch, 'sender' | 'sequence'>>();
   readonly #problems = new Map<string, { count: number; announcedMs: number }>();
   readonly #stop: () => void;
@@ -44,7 +44,7 @@ export class Bus {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
     const greet = ({ name }: Member): void => {
-      // A server that was paused does not know yet that we have dropped it.
+      // Ask a returning member for its server, because a server that was paused does not know that we have dropped it.
       if (this.#last.has(name)) void this.servers.discover([name]);
       announce();
     };
@@ -136,7 +136,7 @@ export class Bus {
         });
       }
     }
-    // The main namespace closes only with its server.
+    // The main namespace closes only when its whole server closes, so its ADAPTER_CLOSE means that the server is gone.
     const closes = batch.messages.filter(({ type }) => type === MessageType.ADAPTER_CLOSE);
     // A late batch must not make requests wait for a server that is gone.
     if (status === 'dead' || status === 'left' || closes.some(({ nsp }) => nsp === '/')) this.#drop(from);

@@ -5,11 +5,11 @@ import { textOf } from '../util/bytes.ts';
 import type { Envelope } from './batch.ts';
 
 /**
- * The id of a server that uses it in all namespaces, and responds also for those that it does not have. The
- * servers of version 0.1.2 have another id in each namespace, and are known only there.
+ * Matches the id of a server that uses one id in all namespaces, and also responds for namespaces that it does not
+ * have. A server of version 0.1.2 has a different id in each namespace, and is known only in that namespace.
  */
 const SERVER_ID = /^server-[\da-f]{8}$/;
-/** A server sends a heartbeat every 5 s. After this silence it has closed without our noticing, ms. */
+/** A server that is silent for this long is assumed to have closed, ms. Servers send a heartbeat every 5 s. */
 const SILENCE_MS = 10_000;
 /** Longest time for which a new server's requests wait until it knows the others, ms. */
 const DISCOVERY_MS = 2000;
@@ -17,7 +17,7 @@ const DISCOVERY_MS = 2000;
 /** The other Socket.IO servers on a topic, whatever their namespaces. */
 export class Servers {
   readonly ownId = `server-${randomUUID().slice(0, 8)}`;
-  /** undefined once the members have said whether they run a server. */
+  /** The running discovery of other servers; undefined once the members have said whether they run a server. */
   discovery: Promise<void> | undefined;
   readonly #cluster: Cluster;
   readonly #topic: string;
@@ -39,7 +39,7 @@ export class Servers {
     });
   }
 
-  /** Exchanges ids with the servers of these members. Heartbeats make up for a failure. */
+  /** Exchanges ids with the servers of these members. If that fails, the ids arrive with later heartbeats. */
   async discover(members: readonly string[]): Promise<void> {
     const options = { topic: this.#topic, timeoutMs: DISCOVERY_MS };
     const result = await this.#cluster.ask(members, this.ownId, options).catch(() => undefined);

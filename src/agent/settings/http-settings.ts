@@ -52,7 +52,10 @@ export function addressesOf(http: string | undefined): ListenOptions['addresses'
   return [addressOf(http, HTTP_PORT)];
 }
 
-/** Parses an address such as `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A port alone means loopback. */
+/**
+ * Parses an address such as `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A bare port, without a colon, means
+ * loopback.
+ */
 export function addressOf(text: string, defaultPort: number): { readonly host: string; readonly port: number } {
   const { host = '127.0.0.1', port = defaultPort } = parseAddressParts(text) ?? {};
   return { host: host || '0.0.0.0', port };

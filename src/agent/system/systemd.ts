@@ -2,7 +2,10 @@ import { loadNative } from '../../kernels/native.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { AgentContext } from '../context.ts';
 
-/** Minimum interval at which the number of members is reported to `systemctl status`, ms. */
+/**
+ * The interval at which the number of members is reported to `systemctl status`, ms, unless the watchdog needs a
+ * shorter one.
+ */
 const STATUS_MS = 10_000;
 
 /** `notify` of the native module: 0, or a negative errno. */

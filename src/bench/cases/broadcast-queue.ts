@@ -12,7 +12,7 @@ import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 const BATCH = 10;
 const PACKET_BYTES = 1400;
 const OPERATIONS = 10;
-/** Never reached, so that the number of waiting updates does not change. */
+/** A transmit limit that is never reached, so that the number of waiting updates does not change. */
 const NO_LIMIT = 0xffffffff;
 
 class QueueSubject {

@@ -1,4 +1,4 @@
-/** AES-256-GCM as each packet pays for it: the addon's calls into OpenSSL beside `node:crypto`. */
+/** The cost of AES-256-GCM per packet: the addon's calls into OpenSSL, compared with `node:crypto`. */
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 
 const OPERATIONS = 100;

@@ -200,7 +200,7 @@ export async function broadcast(show: Show, measured: Measured): Promise<void> {
     throw new DidNotHappen(`${delivered} of ${fleet.size - 1} members have the broadcast, without ${silentNames}`);
 }
 
-/** The process of one member ends on a host that lives on, which closes its sockets. */
+/** The process of one member crashes on a machine that keeps running, so its sockets are closed. */
 export async function crash({ fleet, terminal, signal, random }: Show, measured: Measured): Promise<void> {
   const victim = fleet.nodes[1 + random.below(fleet.size - 1)] as FleetNode;
   const others = fleet.size - 1;

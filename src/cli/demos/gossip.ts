@@ -116,7 +116,8 @@ export async function runGossip(options: GossipOptions): Promise<number> {
     await broadcast(show, measured);
     const victim = await silentFailure(show, measured);
     await recover(show, measured, victim);
-    // Only the ring observes a crash. The recovered member's neighbours connect to it within an interval.
+    // Only a profile with the ring observes crashes. Wait first, because the recovered member's neighbours take up to
+    // one interval to connect to it.
     if (config.ringIntervalMs > 0) {
       await pause(fleet, 2 * config.ringIntervalMs, signal);
       await crash(show, measured);
@@ -145,7 +146,7 @@ export async function runGossip(options: GossipOptions): Promise<number> {
   return interrupted ? EXIT_INTERRUPTED : problem === undefined ? 0 : EXIT_FAILED;
 }
 
-/** The clock is not more exact than a tenth of a ms. */
+/** Rounds numbers for JSON, because the clock is accurate only to a tenth of a ms. */
 function roundMs(_key: string, value: unknown): unknown {
   return typeof value === 'number' ? Math.round(value * 10) / 10 : value;
 }

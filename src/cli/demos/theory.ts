@@ -46,7 +46,7 @@ export class Theory {
     return this.#pace.ringIntervalMs > 0;
   }
 
-  /** Contacts that a knowing member makes per ms. */
+  /** The number of contacts per ms that a member makes once it knows the rumor. */
   get beta(): number {
     return (this.#pace.gossipNodes * (1 - this.#loss)) / this.#pace.gossipIntervalMs;
   }
@@ -75,8 +75,8 @@ export class Theory {
   }
 
   /**
-   * Expected number of members that gossip alone misses: each of n x limit packets reaches a certain member
-   * with probability 1/n.
+   * Expected number of members that gossip alone misses: each of the n × limit packets reaches a certain member with
+   * probability 1/n.
    */
   missed(): number {
     return (this.n - 1) * Math.exp(-this.transmitLimit * (1 - this.#loss));
@@ -102,10 +102,10 @@ export class Theory {
 
   /**
    * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next heartbeat,
-   * on average half an interval after the crash, and then probes. Without it: In each period n - 1 members probe one of
-   * n - 1 members. So the crashed one is probed after one period on average, and a probe needs a period to fail. (SWIM
-   * §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait is exponential: in a third of
-   * all runs it is more than a period longer.
+   * on average half an interval after the crash, and then probes. With other profiles, in each period n - 1 members
+   * each probe one of n - 1 members. So the crashed one is probed after one period on average, and a probe needs a
+   * period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait is
+   * exponential: in a third of all runs it is more than a period longer.
    */
   firstSuspicionMs(): number {
     const { ringIntervalMs, ringTimeoutMs } = this.#pace;
@@ -114,9 +114,9 @@ export class Theory {
   }
 
   /**
-   * Time from the first suspicion to the first dead declaration "dead", ms. The fast profile has one timeout
-   * for all clusters. Without it: the shortest timeout, when other members confirm in time (Lifeguard,
-   * LHA-Suspicion).
+   * Time from the first suspicion to the first dead declaration, ms. The fast profile has one timeout for all clusters.
+   * With other profiles it is the shortest timeout, which applies when other members confirm the suspicion in time
+   * (Lifeguard, LHA-Suspicion).
    */
   suspicionMs(): number {
     if (this.#isFast) return this.#pace.fastSuspicionMs;

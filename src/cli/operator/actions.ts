@@ -50,7 +50,7 @@ export function leaveCommand(): Command {
   });
 }
 
-/** The agent closes this stream when it ends. */
+/** Resolves when the agent has ended. It waits on a stream that the agent closes at its end. */
 async function untilGone(agent: AgentClient): Promise<void> {
   try {
     for await (const _ of agent.lines('GET', '/v1/hearsay/events'));

@@ -44,7 +44,7 @@ prints the effective values and their sources.`,
   });
 }
 
-/** Where the settings come from. `files`: more of what --config names. */
+/** Where the settings come from. `files` are further paths, treated like those of --config. */
 export function sourcesOf(flags: AgentFlags, files: readonly string[] = []): SettingsSources {
   const named = flags.config ?? [variable('HEARSAY_CONFIG') ?? []].flat();
   return { flags, env: process.env, files: [...named, ...files] };
@@ -52,7 +52,7 @@ export function sourcesOf(flags: AgentFlags, files: readonly string[] = []): Set
 
 /** Adds a flag for each setting that can have one. */
 export function addSettings(command: Command): void {
-  // The hidden ones are the names that Consul and Serf have for it.
+  // The two hidden flags are Consul's and Serf's names for --config.
   for (const long of ['--config', '--config-dir', '--config-file']) {
     const help = 'file or directory with settings; may be given several times; also HEARSAY_CONFIG';
     const option = new Option(`${long} <path>`, help).argParser(repeated).hideHelp(long !== '--config');

@@ -41,7 +41,8 @@ export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<Agent
 }
 
 /**
- * The table of settings needs the library, so it is loaded only when there is a variable to look up in it.
+ * Warns about unknown `HEARSAY_*` variables. That needs the table of settings, which loads the library, so it is
+ * imported only when there is such a variable to look up.
  */
 async function warnOfVariables(): Promise<void> {
   if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name) && !COMMAND_VARIABLES.includes(name))) return;
@@ -49,7 +50,10 @@ async function warnOfVariables(): Promise<void> {
   for (const warning of unknownVariables(process.env)) warn(warning);
 }
 
-/** The file may be the agent's own, with comments and several tokens: the first is sent. */
+/**
+ * Reads the HTTP token. The file may be the agent's own token file, with comments and several tokens; the first is
+ * used.
+ */
 async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): Promise<string | undefined> {
   let token = variable('HEARSAY_HTTP_TOKEN')?.trim();
   if (httpTokenFile !== undefined) {
@@ -63,5 +67,8 @@ async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): P
   );
 }
 
-/** Ctrl-C is the normal way to end a command that runs on, so it is no failure. */
+/**
+ * A signal that aborts at Ctrl-C. That is the normal way to end a long-running command, so it does not count as a
+ * failure.
+ */
 export const untilInterrupted = interruptSignal;

@@ -65,7 +65,8 @@ export async function printCandidates(program: Command, words: readonly string[]
   // The shell passes the word as it was typed, with its backslashes.
   const typed = (words.at(-1) ?? '').replace(/\\(.?)/g, '$1');
   const all = await candidates(program, words.slice(0, -1), typed);
-  // A tab or line end would make two candidates of one name, and other control characters cannot be typed.
+  // Skip names with control characters: a tab or line end would split a name into two candidates, and others cannot be
+  // typed.
   const found = all.filter(([word]) => word.startsWith(typed) && printable(word) === word);
   process.stdout.write(found.map(([word, meaning = '']) => `${word}\t${meaning}\n`).join(''));
 }

@@ -122,7 +122,7 @@ async function showMembers(flags: MembersFlags): Promise<void> {
   }
 }
 
-/** Members of a lost zone keep their last status, so the list alone would mislead. */
+/** Describes the lost zones. Their members keep their last status, so the list alone would mislead. */
 async function lostText(agent: AgentClient): Promise<string> {
   const zones = await agent.json<readonly ZoneInfo[]>('GET', '/v1/hearsay/zones');
   return zones
@@ -165,7 +165,9 @@ function memberRows(members: readonly ShownMember[]): string {
   return alignedRows(rows, (text, column) => (column === 2 ? (paints[text]?.(text) ?? text) : text));
 }
 
-/** The tag `started` of a member with a zone is only for other members. */
+/**
+ * Formats a member's tags. For a member with a zone it omits the tag `started`, which is meant only for other members.
+ */
 function tagsText(tags: Readonly<Record<string, string>>): string {
   const isInZone = zoneNameOf({ tags }) !== undefined;
   return Object.entries(tags)
@@ -178,7 +180,7 @@ function changeLine({ at, kind, name, address }: EventLine): string {
   return `${new Date(at).toTimeString().slice(0, 8)}  ${kind.padEnd(9)}  ${printable(name)}  ${address}\n`;
 }
 
-/** `dead` is another word for failed. */
+/** Builds the pattern for a status filter, in which `dead` is accepted for `failed`. */
 function statusPattern(text: string): RegExp {
   const wanted = new RegExp(pattern(parseList(text.replace(/\bdead\b/gi, 'failed')).join('|')), 'i');
   if (STATE_NAMES.some((name) => wanted.test(name))) return wanted;

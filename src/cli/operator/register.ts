@@ -86,7 +86,10 @@ function definitionOf(name: string | undefined, flags: RegisterFlags): Definitio
   return { service: { Name: name, ID: id, Port, Address, Tags, Meta, Checks }, name, id };
 }
 
-/** One service, or a file of Consul that has them below `service` and `services`. All are checked first. */
+/**
+ * Reads the service definitions of a file, which holds either one service or Consul's `service` and `services` keys.
+ * All are validated before any is registered.
+ */
 async function definitionsIn(file: string): Promise<Definition[]> {
   const input = await readTextOrInput(file);
   const entries = readEntries(input, warn);
@@ -101,7 +104,7 @@ async function definitionsIn(file: string): Promise<Definition[]> {
       try {
         const warnHere = (message: string): void => warn(`${input.name}:${line}: ${message}`);
         const { name, id } = readService(service, { allowsScripts: false, isFile: true, warn: warnHere });
-        // A file may have `connect`, but the agent refuses it over HTTP.
+        // Remove `connect`: a file may have it, but the agent refuses it over HTTP.
         const fields = Object.entries(service as object).filter(([field]) => field.toLowerCase() !== 'connect');
         return { service: Object.fromEntries(fields), name, id };
       } catch (error) {

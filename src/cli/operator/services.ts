@@ -8,7 +8,7 @@ import { alignedRows } from '../output/table.ts';
 import { many, Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
-/** Instances whose members are asked why they do not pass. */
+/** Maximum number of failing instances whose members are asked for the reason. */
 const REASONS_MAX = 20;
 
 export function servicesCommand(): Command {
@@ -28,7 +28,7 @@ export function servicesCommand(): Command {
 
 const isDownText = (name: string): string => `${JSON.stringify(name)} has no passing instance`;
 
-/** Returns what is wrong. */
+/** Prints all services, and returns the problems that it has found. */
 async function showAll(agent: AgentClient, { format }: ClientFlags): Promise<string[]> {
   const services = await agent.json<readonly ServiceSummary[]>('GET', '/v1/hearsay/services');
   const rows = services.flatMap(({ name, isDown, instances, passing, problems }) => [
@@ -40,7 +40,10 @@ async function showAll(agent: AgentClient, { format }: ClientFlags): Promise<str
   return services.filter(({ isDown }) => isDown).map(({ name }) => isDownText(name));
 }
 
-/** Returns what is wrong. JSON is the answer of Consul's API, which has no instances of failed members. */
+/**
+ * Prints one service, and returns the problems that it has found. The JSON format is the answer of Consul's API, which
+ * lacks the instances of failed members.
+ */
 async function showOne(agent: AgentClient, name: string, { format }: ClientFlags): Promise<string[]> {
   if (format === 'json') printJson(await agent.json('GET', `/v1/health/service/${encodeURIComponent(name)}`));
   const service = await agent
@@ -78,7 +81,7 @@ function paintedRows(rows: readonly (readonly string[])[]): string {
   );
 }
 
-/** A service may listen nowhere. */
+/** Formats an instance's address. A service may have no port. */
 export function addressOf(host: string, port: number): string {
   return port === 0 ? host : formatHostPort(host, port);
 }

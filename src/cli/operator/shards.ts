@@ -28,7 +28,7 @@ export function shardsCommand(): Command {
     });
 }
 
-/** Returns what is wrong. */
+/** Prints the shards, and returns the problems that it has found. */
 function show(all: readonly ShardsStatus[], name: string | undefined, { key, format }: ShardsFlags): string[] {
   const chosen = all.filter((status) => name === undefined || status.name === name);
   const [first] = chosen;

@@ -49,7 +49,7 @@ class Top {
   async run(): Promise<void> {
     const { signal } = this.#ended;
     const lines = this.#agent.lines('GET', '/v1/hearsay/events', { signal });
-    // The agent sends events before we read the list. So no change is missed in between.
+    // Subscribe to the events before reading the member list, so that no change is missed in between.
     this.#name = (JSON.parse((await lines.next()).value as string) as EventLine).name;
     for (const member of await this.#agent.json<readonly ConsulMember[]>('GET', '/v1/agent/members')) {
       this.#members.set(member.Name, { state: member.State, address: formatHostPort(member.Addr, member.Port) });

@@ -51,7 +51,10 @@ hearsay watch web --passing --format json | while read -r instance; do ./update.
     });
 }
 
-/** The fields whose changes are printed. A check's output may change with each run. */
+/**
+ * The fields of an instance whose changes are printed. A check's output is left out, because it may change with each
+ * run.
+ */
 function shownOf(instance: ConsulInstance | undefined): string | undefined {
   return instance && JSON.stringify([instance.Node, instance.Service, instance.Checks.map(({ Status }) => Status)]);
 }

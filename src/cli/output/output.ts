@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { printable } from '../../util/printable.ts';
 
-// Names, keys and messages come from the cluster, and a terminal would execute their control characters.
-// Whatever may contain them is printed from here, or by alignedRows().
+// Names, keys and messages come from the cluster, and a terminal would execute their control characters. So any text
+// that may contain them must be printed by this module, or by alignedRows().
 
 export function printLines(lines: readonly string[]): void {
   process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
@@ -21,7 +21,10 @@ export function printJson(value: unknown): void {
   printJsonText(JSON.stringify(value, undefined, 2));
 }
 
-/** JSON.stringify() leaves DEL, C1 and bidirectional controls as they are. Escaped, they mean the same. */
+/**
+ * Prints JSON with DEL, C1 and bidirectional controls escaped, which JSON.stringify() does not do. Escaping does not
+ * change the JSON's meaning.
+ */
 export function printJsonText(json: string): void {
   const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   process.stdout.write(`${json.replace(/[^\n -~]/g, (char) => (printable(char) === char ? char : escaped(char)))}\n`);

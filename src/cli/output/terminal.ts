@@ -3,7 +3,7 @@ import pc from 'picocolors';
 
 type Paint = (text: string) => string;
 
-/** The size of the terminal. One whose size nobody has set says that it has no columns and no rows. */
+/** The size of the terminal. A terminal whose size was never set reports 0 columns and 0 rows. */
 export function screenSize(
   { columns, rows }: Partial<Pick<typeof process.stdout, 'columns' | 'rows'>> = process.stdout,
 ) {
@@ -93,7 +93,9 @@ export function padLeft(text: string, columns: number): string {
   return ' '.repeat(Math.max(0, columns - stripVTControlCharacters(text).length)) + text;
 }
 
-/** Cuts a text to this many columns. A cut text loses its colours, because they would not end. */
+/**
+ * Cuts a text to this many columns. A cut text loses its colours, because the code that resets them might be cut off.
+ */
 export function clip(text: string, columns: number): string {
   const plain = stripVTControlCharacters(text);
   return plain.length <= columns ? text : `${plain.slice(0, columns - 1)}…`;

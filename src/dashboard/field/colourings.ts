@@ -13,13 +13,13 @@ export interface Shaded {
   /** Class of each member by id. */
   readonly classes: Uint8Array;
   readonly shades: readonly Shade[];
-  /** This class is not known, and drawn as dots. */
+  /** The class of members whose value is unknown. They are drawn as dots. */
   readonly unknown?: number;
 }
 
-/** From quiet, which is usual, to strong, which is worth a look. */
+/** The colours from muted, for usual values, to strong, for values that deserve attention. */
 const QUIET_TO_STRONG: readonly ColourName[] = ['q1', 'q3', 'q5', 'q2', 'q4'];
-/** Round trips below this are never worth a look, ms. */
+/** Round trips below this are never highlighted, ms. */
 const TRIP_FAST = 3;
 const TRIP_CLASSES = [
   { colour: 'q1', text: 'as usual for the zone', from: 0 },
@@ -28,7 +28,7 @@ const TRIP_CLASSES = [
   { colour: 'q5', text: '3 times', from: 3 },
 ] as const;
 
-/** Counts members that are alive, class by class. */
+/** Assigns the members to colour classes, and counts the alive members in each class. */
 function shade(
   members: Members,
   shades: readonly { readonly colour: ColourName; readonly text: string }[],
@@ -44,12 +44,15 @@ function shade(
   return { classes, shades: shades.map((one, i) => ({ ...one, count: counts[i] as number })) };
 }
 
-/** Live members form one uniform surface: their colour encodes nothing else. */
+/** Colours by state. All alive members get the same colour. */
 export function shadeStates(members: Members): Shaded {
   return shade(members, [{ colour: 'alive', text: 'alive' }], () => 0);
 }
 
-/** The median round trip to each zone, ms. Far zones are slow every day, so members are compared with it. */
+/**
+ * The median round trip to each zone, ms. Distant zones are always slow, so each member is compared with the median of
+ * its own zone.
+ */
 export function usualTrips({ names, trips, zones }: Members): ReadonlyMap<string, number> {
   const byZone = new Map<string, number[]>();
   names.forEach((_, id) => {
@@ -75,7 +78,7 @@ export function shadeTrips(members: Members): Shaded {
   return { ...shaded, unknown };
 }
 
-/** Versions by how many members run them. What most run is quiet. */
+/** Colours by version, ranked by how many members run each. The most common version gets the muted colour. */
 export function shadeVersions(members: Members): Shaded {
   const counts = new Map<string, number>();
   members.versions.forEach((version, id) => {

@@ -10,7 +10,9 @@ import { Overlay, RINGS_MAX } from './overlay.ts';
 import { type Colouring, isSameColouring, MARGIN, paintCells, paintMarks } from './paint.ts';
 import { useSpace } from './space.ts';
 
-/** It outlives the field: members stand in the same places on each view. */
+/**
+ * The order of the members. It is kept outside the component, so that members have the same positions in every view.
+ */
 let order: { readonly run: string; readonly of: Order } | undefined;
 
 function orderOf({ run, members }: Picture): Order {
@@ -42,17 +44,17 @@ function prepare(
 interface FieldProps {
   readonly picture: Picture;
   readonly colouring: Colouring;
-  /** Members that are not alive are plain squares: their state does not matter here. */
+  /** Draw members that are not alive as plain squares too, for views in which their state does not matter. */
   readonly isPlain?: boolean;
-  /** The member that is open beside the field; -1: none. */
+  /** The member whose details are shown beside the field; -1: none. */
   readonly chosen: number;
   describe(id: number): string;
-  /** What stands below the name of a zone. Its number of members when this is missing. */
+  /** The text below a zone's name. Default: the zone's number of members. */
   note?(block: Block): string;
   choose(id: number): void;
 }
 
-/** One cell for each member, in a place that it keeps. */
+/** The field: a grid with one cell for each member. A member keeps its position. */
 export function Field({ picture, colouring, isPlain = false, chosen, describe, note, choose }: FieldProps) {
   const { members } = picture;
   const box = useRef<HTMLDivElement>(null);
@@ -71,7 +73,8 @@ export function Field({ picture, colouring, isPlain = false, chosen, describe, n
 
   useLayoutEffect(() => {
     const before = painted.current;
-    // Most changes are about a few members that are not alive, and those lie on a canvas of their own.
+    // Skip the repaint if the cells are unchanged. Most changes concern a few members that are not alive, which are
+    // drawn on a separate canvas.
     if (before?.layout === layout && before && isSameColouring(before.colouring, colouring)) return;
     const context = layout && prepare(cells.current, layout, space?.ratio ?? 1);
     if (!context || !scratch) return;
@@ -90,7 +93,7 @@ export function Field({ picture, colouring, isPlain = false, chosen, describe, n
     if (context) overlay.show({ context, layout, palette: colours, framed });
   }, [layout, colours, pointed.value, chosen]);
   useEffect(() => {
-    // When many change at once, their marks say enough.
+    // When many members change at once, draw no ring animations; their marks are enough.
     if (picture.turned.length > RINGS_MAX) return;
     for (const id of picture.turned) overlay.ring(id, members.isUp(id) ? colours['alive-ink'] : colours.failed);
   }, [picture.number]);

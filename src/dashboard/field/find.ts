@@ -1,6 +1,6 @@
 import { type FieldLayout, memberAt, spotOf } from './layout.ts';
 
-/** The member under the pointer. One that is not alive attracts it from `reach` pixels away. -1: nobody. */
+/** The member under the pointer, or -1. A member that is not alive is already hit from `reach` pixels away. */
 export function findMember(layout: FieldLayout, x: number, y: number, marks: readonly number[], reach: number): number {
   let best = -1;
   let least = reach;
@@ -15,7 +15,10 @@ export function findMember(layout: FieldLayout, x: number, y: number, marks: rea
   return best >= 0 ? best : memberAt(layout, x, y);
 }
 
-/** Where a key leads from a member (-1: from nowhere); undefined when the key means nothing here. */
+/**
+ * Returns the member to which a key press moves the selection from the given member (-1: none selected); undefined for
+ * a key without a meaning here.
+ */
 export function walk(
   layout: FieldLayout,
   key: string,
@@ -36,7 +39,7 @@ export function walk(
   const isWanted = (id: number): boolean => id >= 0 && (key.toLowerCase() !== 'n' || isMark(id));
   const start = layout.cells[from] ?? -1;
   if (start < 0 && step !== 1 && step !== -1) return ids[0];
-  // `n` begins again at the other end; arrows stop there.
+  // `n` and `N` wrap around at the end, whereas the arrow keys stop there.
   const isRound = key.toLowerCase() === 'n';
   let at = start < 0 && step < 0 ? ids.length : start;
   for (let tries = 0; tries < ids.length; tries++) {

@@ -50,7 +50,7 @@ interface TipProps {
   readonly children: ComponentChildren;
 }
 
-/** Stands beside a cell, on the side that has more space. */
+/** A tooltip beside a cell, on the side that has more space. */
 export function Tip({ layout, id, children }: TipProps) {
   const [x, y] = spotOf(layout, id);
   const gutter = layout.gutters[0] + layout.gutters[1];

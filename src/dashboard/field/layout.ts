@@ -2,9 +2,9 @@ import type { Group } from './order.ts';
 
 const CELL_MAX = 24;
 const CELL_MIN = 3;
-/** Rows of a service may wrap only when their cells are not larger. */
+/** A service's row may wrap only when the cells are at most this wide. Otherwise the cells are made smaller first. */
 const WRAP_BELOW = 14;
-/** Space for the name and the count of a zone beside its cells. */
+/** The height that a zone's name and member count need beside its cells. */
 const LABEL_HIGH = 32;
 
 /** A zone or a service with its cells. */
@@ -13,7 +13,7 @@ export interface Block {
   readonly y: number;
   readonly firstRow: number;
   readonly rows: number;
-  /** The first one of its zone. */
+  /** True for the first block of its zone. */
   readonly isFirst: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface FieldLayout {
   readonly height: number;
   /** Space for names at the left: of the first level (zones), and of the second one (services). */
   readonly gutters: readonly [zone: number, service: number];
-  /** Names stand above their cells. */
+  /** True in the narrow layout, where names are placed above their cells. */
   readonly isNarrow: boolean;
   /** Top of each row. */
   readonly rowY: readonly number[];
@@ -71,7 +71,7 @@ export function layField(all: readonly Group[], space: Space): FieldLayout {
   return { cell, gap: cell < 5 ? step : cell < 14 ? 1 : 2, width, gutters, isNarrow, ...fill(measured, groups, cell) };
 }
 
-/** On a phone a zone is one block. */
+/** Merges the groups of each zone, because on a phone a zone is drawn as one block. */
 function mergeZones(groups: readonly Group[]): readonly Group[] {
   const merged: Group[] = [];
   for (const group of groups) {
@@ -138,7 +138,10 @@ function isNamed({ zone, service }: Group): boolean {
   return zone !== '' || service !== '';
 }
 
-/** Names are not measured: 8 pixels for each letter are enough for most. Longer ones are cut. */
+/**
+ * The widths of the gutters for names. Names are not measured: 8 pixels per letter are enough for most, and longer ones
+ * are clipped.
+ */
 function guttersOf(groups: readonly Group[], hasRows: boolean): readonly [number, number] {
   const longest = (names: readonly string[]): number => Math.max(0, ...names.map(({ length }) => length));
   const space = (letters: number, most: number): number => (letters === 0 ? 0 : Math.min(most, 16 + 8 * letters));

@@ -1,11 +1,11 @@
 import type { Members } from '../state/members.ts';
 
-/** Up to so many members each service of a zone has a row of its own. */
+/** Up to this many members, each service of a zone gets a row of its own. */
 const ROWS_MAX = 1000;
-/** The order is made anew when more than one member in ten came or went since. */
+/** The order is rebuilt when more than this share of the members has come or gone since it was built. */
 const CHANGED_MAX = 0.1;
 
-/** Members that stand together: those of a zone, or those of one service in it. */
+/** Members that are drawn together: those of a zone, or those of one service in a zone. */
 export interface Group {
   readonly zone: string;
   /** '' when the group has members of many services. */
@@ -15,15 +15,15 @@ export interface Group {
 
 export interface Order {
   readonly groups: readonly Group[];
-  /** How many members were put in order. Later ones stand at the ends of their groups. */
+  /** The number of members that were sorted. Members that came later are appended to their groups. */
   readonly ordered: number;
   /** Members that were known when this order was made or extended. */
   readonly known: number;
 }
 
 /**
- * Which members stand together, and in which order. A member does not move because others come or go: new
- * ones are added at the end of their group, and the place of a forgotten one stays empty.
+ * Groups the members, and orders them within each group. A member does not move because others come or go: new ones are
+ * added at the end of their group, and the place of a forgotten one stays empty.
  */
 export function orderMembers(members: Members, before?: Order): Order {
   if (before && members.count === before.known) return before;
@@ -50,7 +50,7 @@ export function orderMembers(members: Members, before?: Order): Order {
   };
 }
 
-/** Sorts behind all names. */
+/** A string that sorts after all names. */
 const LAST = '\uffff';
 
 function toGroup(key: string, ids: readonly number[]): Group {
@@ -58,7 +58,7 @@ function toGroup(key: string, ids: readonly number[]): Group {
   return { zone, service, ids };
 }
 
-/** By service, then by name. Numbers in names count as numbers: web-2 stands before web-10. */
+/** By service, then by name. Numbers in names count as numbers: web-2 comes before web-10. */
 function sorted(ids: readonly number[], { names, services }: Members): number[] {
   const keys = new Map(
     ids.map((id) => {

@@ -2,7 +2,7 @@ import type { Palette } from '../scheme.ts';
 import { type FieldLayout, spotOf } from './layout.ts';
 
 const RING_MS = 900;
-/** Rings that may be seen at the same time. */
+/** Maximum number of ring animations at the same time. */
 export const RINGS_MAX = 32;
 
 interface Scene {
@@ -14,7 +14,7 @@ interface Scene {
 }
 
 /**
- * What follows the pointer or moves. It lies on a canvas of its own, so that the cells are not drawn again
+ * Draws everything that follows the pointer or is animated. It has its own canvas, so that the cells need no repaint
  * for it.
  */
 export class Overlay {
@@ -28,7 +28,7 @@ export class Overlay {
     this.#draw();
   }
 
-  /** A ring that grows and fades: something happened to this member. */
+  /** Starts a ring that grows and fades, to show that something has happened to this member. */
   ring(id: number, colour: string): void {
     if (this.#isStill || this.#rings.length >= RINGS_MAX) return;
     this.#rings.push({ id, colour, startedAt: performance.now() });

@@ -2,19 +2,19 @@ import type { StateLetter } from '../../agent/view/messages.ts';
 import type { Palette } from '../scheme.ts';
 import { type FieldLayout, spotOf } from './layout.ts';
 
-/** What colours the members that are alive: a class for each, and a colour for each class. */
+/** The colouring of the alive members: a class for each member, and a colour for each class. */
 export interface Colouring {
-  /** By id. */
+  /** The class of each member, by id. */
   readonly classes: Uint8Array;
-  /** By class, as CSS writes them. */
+  /** The CSS colour of each class. */
   readonly colours: readonly string[];
   /** This class is drawn as small dots. */
   readonly dots?: number;
-  /** Members that the reader does not look for now. */
+  /** True for members that are dimmed, because they do not match the user's current filter. */
   isFaint?(id: number): boolean;
 }
 
-/** Class of a member that is forgotten: its place is empty. */
+/** The class of a forgotten member, whose cell stays empty. */
 export const NOBODY = 255;
 
 /** Whether the cells would look the same. */
@@ -37,7 +37,7 @@ export interface Mark {
 
 /** Free space around the cells, for marks at the edge. */
 export const MARGIN = 3;
-/** Half the width of a mark, at least. */
+/** The minimum half-width of a mark. */
 const MARK_HALF = 4.5;
 const FAINT = 0.35;
 const FAINT_ALPHA = Math.round(FAINT * 255) << 24;
@@ -68,10 +68,13 @@ export function paintCells(
   cut(context, layout, 0, layout.gap);
 }
 
-/** Pixels by colour, as an ImageData holds them on all machines that browsers run on: alpha first. */
+/**
+ * A cache of each colour's pixel value, in the form that an ImageData has on all machines that browsers run on: alpha
+ * in the top byte.
+ */
 const known = new Map<string, number>();
 
-/** Lets the browser read a colour: it is painted, and its pixel taken. */
+/** Converts a CSS colour to a pixel value, by painting it and reading the pixel back. */
 function toPixel(scratch: CanvasRenderingContext2D, colour: string): number {
   const pixel = known.get(colour);
   if (pixel !== undefined) return pixel;
@@ -101,7 +104,10 @@ function enlarge(
     context.drawImage(canvas, 0, firstRow, columns, rows, 0, y, columns * cell, rows * cell);
 }
 
-/** Clears `before` at the beginning and `after` at the end of each cell, in both directions. */
+/**
+ * Cuts the gaps: clears `before` pixels at the start and `after` pixels at the end of each cell, horizontally and
+ * vertically.
+ */
 function cut(
   context: CanvasRenderingContext2D,
   { columns, rowY, cell, height }: FieldLayout,
@@ -119,7 +125,10 @@ function cut(
   }
 }
 
-/** Members that are not alive take space from the others: larger, drawn last, with a rim in the colour of the page. */
+/**
+ * Draws the marks of members that are not alive. They are larger than a cell and drawn last, with a rim in the page's
+ * colour, so they overlap their neighbours.
+ */
 export function paintMarks(
   context: CanvasRenderingContext2D,
   layout: FieldLayout,

@@ -11,13 +11,13 @@ export interface Answer<T> {
   readonly value: T | undefined;
   /** '' when the last request was answered. */
   readonly trouble: string;
-  /** Asks now, and not only when its time has come. */
+  /** Repeats the request now, without waiting for the next poll. */
   again(): void;
 }
 
 /**
- * Asks for a path, and again after `everyMs` while the page is seen (0: not again), and whenever `cause` is
- * another one.
+ * Fetches a path from the agent. It fetches again after `everyMs` while the page is visible (0 = never), and whenever
+ * `cause` changes.
  */
 export function useAnswer<T>(path: string, everyMs: (value: T) => number, cause?: unknown): Answer<T> {
   const state = useSignal<{ path: string; value?: T; trouble: string }>({ path, trouble: '' });
@@ -58,13 +58,13 @@ export function useAnswer<T>(path: string, everyMs: (value: T) => number, cause?
 }
 
 interface PartProps<T> {
-  /** `The list of services`: begins the sentence that says what is missing. */
+  /** The subject of the error sentence that says what is missing, such as `The list of services`. */
   readonly what: string;
   readonly answer: Answer<T>;
   children(value: T): ComponentChildren;
 }
 
-/** Shows what the agent answered, or says in its place what failed and what happens next. */
+/** Shows the agent's answer, or else what has failed and what happens next. */
 export function Part<T>({ what, answer, children }: PartProps<T>) {
   const { value, trouble } = answer;
   return (

@@ -2,21 +2,24 @@ import type { Suspicion } from '../../agent/view/messages.ts';
 import { many, span } from '../text.ts';
 import { timeLeft } from './words.ts';
 
-/** Members that had no answer. */
+/** The members whose probes of the suspect went unanswered. */
 export function witnesses({ steps }: Suspicion): readonly string[] {
   const kinds = ['unanswered', 'suspected', 'confirmed'];
   return steps.filter(({ kind }) => kinds.includes(kind)).map(({ by }) => by);
 }
 
 /**
- * The member that reported the death, when this one has seen nothing of the suspicion. It need not be the declarer: a
- * repair names its sender.
+ * The member that reported the death, if the agent saw nothing of the suspicion itself. That need not be the member
+ * that declared the death, because a repair message names only its sender.
  */
 export function reporter(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
-/** Version 0.2.0 does not say so, but only an observed crash ends a suspicion at its start. */
+/**
+ * True when an observed crash ended the suspicion. Version 0.2.0 does not report that, so it is inferred: only an
+ * observed crash ends a suspicion at the moment when it starts.
+ */
 export function isCrash(suspicion: Suspicion): boolean {
   const { outcome, hasCrashed, steps } = suspicion;
   return hasCrashed ?? (outcome === 'failed' && witnesses(suspicion).length > 0 && steps.at(-1)?.afterMs === 0);

@@ -7,7 +7,7 @@ interface ChartProps {
   readonly pointed: Signal<number | undefined>;
 }
 
-/** A line that starts at zero. Its numbers stand beside it, so it has no axes. */
+/** A line chart whose y range starts at zero. It has no axes, because its numbers are shown beside it. */
 export function Chart({ values, most, pointed }: ChartProps) {
   const last = Math.max(1, values.length - 1);
   const y = (value = 0): number => 55 - (most > 0 ? (52 * value) / most : 0);

@@ -43,7 +43,7 @@ export const SHAPE_OF: Readonly<Record<StateLetter, Shape>> = {
   '-': 'left',
 };
 
-/** A sign of 12 pixels. The text beside it says the same. */
+/** A status icon of 12 pixels. The text beside it gives the same information. */
 export function Glyph({ shape }: { readonly shape: Shape }) {
   return (
     <svg class="glyph" viewBox="0 0 12 12" aria-hidden="true">

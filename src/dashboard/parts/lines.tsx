@@ -4,12 +4,12 @@ import { Glyph, type Shape } from './glyph.tsx';
 interface LineProps {
   readonly shape: Shape;
   readonly children: ComponentChildren;
-  /** At the right: when it was, or how long it takes still. */
+  /** The text at the right end: when it happened, or how much time is left. */
   readonly end: ComponentChildren;
   onClick(): void;
 }
 
-/** A line of a list beside the field. It opens what it is about. */
+/** One line of a list beside the field. A click opens its subject. */
 export function Line({ shape, children, end, onClick }: LineProps) {
   return (
     <li>

@@ -5,7 +5,7 @@ interface PicksProps<K extends string> {
   choose(option: K): void;
 }
 
-/** A row of words of which one holds. */
+/** A row of options, of which exactly one is selected. */
 export function Picks<K extends string>({ label, options, chosen, choose }: PicksProps<K>) {
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset would look like a form

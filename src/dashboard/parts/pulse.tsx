@@ -2,7 +2,7 @@ import type { Minute } from '../state/picture.ts';
 
 const STEP = 5.6;
 const HIGH = 20;
-/** Failures and leaves of a minute stand one above the other. */
+/** The height of the area below the axis, where a minute's failures and leaves are stacked. */
 const DEEP = 24;
 
 /** Joins upwards, failures and leaves downwards, a bar for each minute of the last hour. */

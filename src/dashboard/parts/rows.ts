@@ -2,10 +2,13 @@ import { useSignal } from '@preact/signals';
 import type { RefObject } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 
-/** Rows beyond the edges of the window, so that the keyboard always finds a next one. */
+/** The number of rows rendered beyond the window's edges, so that keyboard navigation always finds a next row. */
 const BEYOND = 12;
 
-/** Which rows of a long table are in the window: the others are only space. All rows have the same height. */
+/**
+ * Returns which rows of a long table are visible. The others are replaced by empty space. All rows have the same
+ * height.
+ */
 export function useRowsInWindow(
   table: RefObject<HTMLElement | null>,
   count: number,
@@ -16,7 +19,7 @@ export function useRowsInWindow(
   useLayoutEffect(() => {
     const measure = (): void => {
       const top = table.current?.getBoundingClientRect().top ?? 0;
-      // In steps, so that scrolling by a pixel draws nothing.
+      // Move in steps of several rows, so that scrolling by a pixel causes no render.
       first.value = Math.max(0, Math.floor(-top / height / BEYOND) * BEYOND - BEYOND);
       shown.value = Math.ceil(innerHeight / height / BEYOND) * BEYOND + 3 * BEYOND;
     };

@@ -1,6 +1,6 @@
 import { search } from '../state/shell.ts';
 
-/** The one search field of a view: `/` leads to it. */
+/** The search field of a view. The key `/` focuses it. */
 export function Search() {
   return (
     <input

@@ -1,6 +1,6 @@
 import type { ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
 
-/** One failed instance among thousands stays visible, %. */
+/** The minimum width of a segment, in %, so that one failed instance among thousands stays visible. */
 const WIDTH_MIN = 2;
 
 export interface Segment {
@@ -13,7 +13,7 @@ export interface Segment {
 /** The bar of a service: each status has the share of its instances. */
 export function segmentsOf({ instances, passing, problems }: ServiceSummary): Segment[] {
   const counts = new Map<Segment['status'], number>(passing > 0 ? [['passing', passing]] : []);
-  // The list of problems is cut off, and stands for all of them.
+  // The list of problems is truncated, so scale its counts up to all instances that do not pass.
   const weight = (instances - passing) / problems.length;
   for (const { status } of problems) counts.set(status, (counts.get(status) ?? 0) + weight);
   const shares = [...counts].map(([status, count]) => ({

@@ -1,10 +1,10 @@
 import type { LiveEvent } from '../../agent/view/messages.ts';
 
 const MINUTE = 60_000;
-/** Lengths of the line: a young cluster would hardly be seen on an hour. */
+/** The time spans that a timeline can show. A young cluster would hardly be visible on a span of an hour. */
 const LENGTHS = [1, 5, 15, 60].map((minutes) => minutes * MINUTE);
 
-/** How much time the lines show, ms. `startedAt`: since when the agent knows anything. */
+/** The time span that the timelines show, ms. `startedAt` is the agent's start, before which it knows nothing. */
 export function timelineSpan(startedAt: number, now: number): number {
   return LENGTHS.find((length) => length >= now - startedAt) ?? (LENGTHS.at(-1) as number);
 }

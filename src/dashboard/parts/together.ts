@@ -1,9 +1,9 @@
-/** Things of one cause happen within this time of each other. */
+/** Events within this time of each other are assumed to have the same cause, ms. */
 const TOGETHER_MS = 5000;
 
 /**
- * Puts together what has one cause: the same thing in the same place, one soon after the other. So eight
- * members of a rack are one line. The latest group comes first, and the latest item in it.
+ * Groups items that probably have one cause: they are of the same kind, in the same place, and close in time. So eight
+ * failed members of a rack become one line. Groups, and the items within them, are sorted latest first.
  */
 export function together<T>(
   items: readonly T[],

@@ -4,14 +4,15 @@ import type { Source } from './follow.ts';
 
 const SAVED = 'hearsay-token';
 /**
- * Viewers name this protocol, and one that carries the token: a browser cannot set headers on a WebSocket.
+ * The WebSocket subprotocol of viewers. A second subprotocol carries the token, because a browser cannot set headers on
+ * a WebSocket.
  */
 const PROTOCOL = 'hearsay';
 
-/** The agent asks for a token; its words. '' when it does not. */
+/** The agent's message when it asks for a token; '' when it does not. */
 export const wantsToken = signal('');
 
-/** An answer that is an error, in the words of the agent. */
+/** An error response, with the agent's message. */
 export class Refusal extends Error {
   readonly status: number;
 
@@ -21,15 +22,15 @@ export class Refusal extends Error {
   }
 }
 
-/** Kept until the window is closed. */
+/** Stores the token until the window is closed. */
 export function useToken(token: string): void {
   sessionStorage.setItem(SAVED, token);
   wantsToken.value = '';
 }
 
 /**
- * Asks the agent. Rejects with its own words when it refuses, and then asks the reader for a token if one is
- * needed.
+ * Sends a request to the agent. If the agent refuses, it rejects with the agent's message, and asks the user for a
+ * token if one is needed.
  */
 export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   const token = sessionStorage.getItem(SAVED);

@@ -1,10 +1,10 @@
 import type { Change, Snapshot } from '../../agent/view/messages.ts';
 import { errorMessage } from '../text.ts';
 
-/** Longer silence means that the connection is dead, whatever the browser thinks of it. */
+/** After this much silence the connection counts as dead, even if the browser still considers it open, ms. */
 export const SILENCE_MS = 5000;
 const RETRY_MS = [250, 1000, 2000, 5000];
-/** Changes that may wait for a snapshot. */
+/** Maximum number of changes that are buffered while a snapshot is loading. */
 const WAITING_MAX = 1000;
 
 /** How the follower reaches the agent. */
@@ -15,9 +15,9 @@ export interface Source {
 }
 
 export interface Sink {
-  /** A new beginning: all that was known before is void. */
+  /** Called with a new snapshot, which replaces everything that was known before. */
   snapshot(snapshot: Snapshot): void;
-  /** Comes in the order of the numbers, none missing. */
+  /** Called for each change, in the order of their numbers and without gaps. */
   change(change: Change): void;
   /** The agent could not be reached, or did not give a snapshot. It is tried again. */
   failed(reason: string): void;
@@ -72,7 +72,7 @@ export class Follower {
     this.#retry = setTimeout(() => this.#open(), RETRY_MS[Math.min(this.#failures++, RETRY_MS.length - 1)]);
   }
 
-  /** `connection`: the one for which the snapshot is loaded. */
+  /** Loads the snapshot for this connection. */
   async #load(connection: () => void): Promise<void> {
     let snapshot: Snapshot;
     try {

@@ -6,18 +6,19 @@ import { Picture, picture } from './picture.ts';
 
 /** When the agent was heard last, by the clock of the browser. */
 let heardAt = Date.now();
-/** How long nothing was heard, ms; grows by seconds. */
+/** How long nothing was heard from the agent, ms. It is updated once a second. */
 export const silentMs = signal(0);
-/** What the page shows is old. */
+/** True when the page's data is stale. */
 export const isStale = computed(() => silentMs.value >= SILENCE_MS);
 /**
- * Time by the clock of the agent, so that ages are right when the browser's clock is not; grows by seconds.
+ * The time by the agent's clock, so that ages are right even if the browser's clock is wrong. It is updated once a
+ * second.
  */
 export const now = signal(Date.now());
 /** Why the agent cannot be reached; '' when it can. */
 export const trouble = signal('');
 
-/** Changes are held back while something is pressed: what is below the finger must not move away. */
+/** The changes that are held back while a pointer is pressed, so that the element under it does not move away. */
 let held: Change[] | undefined;
 
 function heard(at: number): void {
@@ -73,5 +74,5 @@ setInterval(() => {
 addEventListener('pointerdown', () => {
   held ??= [];
 });
-// After the click, which comes after the pointer was lifted.
+// Release in a timer, so that it happens after the click event, which follows pointerup.
 for (const end of ['pointerup', 'pointercancel']) addEventListener(end, () => setTimeout(release));

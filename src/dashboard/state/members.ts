@@ -1,7 +1,7 @@
 import type { Change, Dictionaries, MemberColumns, StateLetter } from '../../agent/view/messages.ts';
 
 export interface Counts {
-  /** Those whose application is blocked are alive too. */
+  /** The number of alive members, including those whose application is blocked. */
   readonly alive: number;
   readonly suspected: number;
   readonly failed: number;
@@ -24,7 +24,7 @@ export class Members {
   readonly versions: string[] = [];
   /** Estimated round trip, ms; undefined when it is not known. */
   readonly trips: (number | undefined)[] = [];
-  /** Ids of those that are not simply alive: few, so looking at them is cheap. */
+  /** The ids of the members that are not simply alive. There are few, so scanning them is cheap. */
   odd: readonly number[] = [];
   readonly dictionaries: { zones: readonly string[]; services: readonly string[]; versions: readonly string[] };
 
@@ -39,7 +39,7 @@ export class Members {
   }
 
   after({ added, dictionaries, states, updates, trips }: Change): Members {
-    // A dictionary that grew comes as a whole or as what is new: see Dictionaries.
+    // A change carries only the new entries of a dictionary, so append them: see Dictionaries.
     for (const key of ['zones', 'services', 'versions'] as const) {
       const more = dictionaries?.[key];
       if (more) this.dictionaries[key] = [...this.dictionaries[key], ...more];
@@ -65,7 +65,7 @@ export class Members {
     return { alive: counts.a + counts.b, suspected: counts.s, failed: counts.f, left: counts.l, blocked: counts.b };
   }
 
-  /** Ids of those in this state, which is not 'a'. */
+  /** The ids of the members in this state, which must not be 'a'. */
   in(state: Exclude<StateLetter, 'a'>): readonly number[] {
     return this.odd.filter((id) => this.states[id] === state);
   }
@@ -102,8 +102,8 @@ function place(members: Members, id: number, zone: number, service: number, vers
 }
 
 /**
- * The same contents as another object: components draw again when they get another object. Classes for which
- * this is done have no private parts, because these do not come along.
+ * Returns a shallow copy, because components re-render only when they get a different object. A class that is copied
+ * this way must have no private fields, because those are not copied.
  */
 export function renewed<T extends object>(value: T): T {
   return Object.assign(Object.create(Object.getPrototypeOf(value)), value);

@@ -20,26 +20,29 @@ export interface Minute {
 
 const NOTHING: Minute = { joined: 0, failed: 0, left: 0 };
 
-/** What the page knows of the cluster: a snapshot, and all changes since. Each change makes the next one. */
+/** What the page knows of the cluster: a snapshot, and all changes since. Each change produces a new Picture. */
 export class Picture {
   readonly run: string;
   readonly agent: AgentInfo;
   members: Members;
   /** Oldest first. */
   readonly events: LiveEvent[];
-  /** Those that wait for an answer, by id of the member. */
+  /** The open suspicions, by member id. */
   readonly suspicions = new Map<number, Suspicion>();
-  /** All that were heard of since the snapshot, also those that are over. */
+  /** All suspicions since the snapshot, including those that have ended. */
   readonly timelines = new Map<string, Suspicion>();
   number: number;
   summary: Summary;
-  /** By the agent's clock: when the last message left it. */
+  /** When the agent sent its last message, by the agent's clock. */
   at: number;
   /** Ids of the members whose state the last change has set. */
   turned: readonly number[] = [];
   /** When the last of the snapshot's minutes ends. */
   readonly minutesTo: number;
-  /** By how many minutes later they end; those of the snapshot have numbers from -59 to 0. */
+  /**
+   * The counts of each minute, keyed by how many minutes after `minutesTo` it ends. The snapshot's minutes have the
+   * keys -59 to 0.
+   */
   readonly minutes: Map<number, Minute>;
 
   constructor(snapshot: Snapshot) {

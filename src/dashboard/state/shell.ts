@@ -13,7 +13,7 @@ export function go(view: View, item = ''): void {
   location.hash = formatRoute({ view, item });
 }
 
-/** Only members of this state are shown strongly; undefined: all. */
+/** The state filter: only members in this state are highlighted; undefined: all. */
 export const only = signal<StateLetter | undefined>(undefined);
 /** What was typed into the search field: a part of a name or a zone. */
 export const search = signal('');

@@ -9,7 +9,7 @@ export interface Phrase {
   readonly tone?: 'bad' | 'warn';
 }
 
-/** More than this share of the members is trouble of the whole cluster, not of single members. */
+/** Above this share of the members, a problem counts as one of the whole cluster, not of single members. */
 const MANY = 0.01;
 
 /** Maximum number of conditions that the headline names. */
@@ -28,9 +28,9 @@ export interface Health
 
 interface Condition {
   readonly tone: 'bad' | 'warn';
-  /** It is about some members, so the headline goes on to say whether the others agree. */
+  /** True when the condition concerns only some members, so the headline goes on to say whether the others agree. */
   readonly hasOthers?: boolean;
-  /** Its sentence while it holds. */
+  /** Returns the condition's sentence while the condition holds. */
   test(health: Health): string | false | undefined;
 }
 
@@ -71,12 +71,12 @@ const CONDITIONS: readonly Condition[] = [
   },
 ];
 
-/** The two answers: is the cluster healthy, and does everybody agree? */
+/** Builds the headline, which answers two questions: is the cluster healthy, and do all members agree? */
 export function headline(health: Health): readonly Phrase[] {
   const { counts, agreement, silentMs, isAlone } = health;
   if (silentMs >= SILENCE_MS) return [{ text: `Last heard ${age(silentMs)} ago.`, tone: 'warn' }];
   const differ = agreement !== undefined && agreement.behind.length > 0;
-  // A few answers say nothing about the members that are silent.
+  // Claim agreement only if most members have answered, because a few answers say nothing about the silent ones.
   const isKnown = differ || (agreement !== undefined && 2 * agreement.answered > agreement.asked);
   const holding = CONDITIONS.filter(({ test }) => test(health)).slice(0, NAMED_MAX);
   const phrases = holding.map(({ tone, test }, i) => ({ tone, text: `${i > 0 ? ' ' : ''}${test(health)}` }));

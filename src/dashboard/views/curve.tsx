@@ -14,7 +14,10 @@ interface CurveProps {
   move(moment: number): void;
 }
 
-/** Share of the members that know, over time. Curve, colours and slider have one axis. */
+/**
+ * Plots the share of the members that have the update, over time. The curve, the colours and the slider share one time
+ * axis.
+ */
 export function Curve({ spread, wave, moment, title, move }: CurveProps) {
   const { times, lastMs } = wave;
   const until = lastMs * 1.1;

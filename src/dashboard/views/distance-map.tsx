@@ -8,7 +8,7 @@ import { num } from '../text.ts';
 const SIDE = 40;
 const ABOVE = 40;
 const BELOW = 44;
-/** Up to so many members have their names beside them. */
+/** Up to this many members, each dot is labelled with its name. */
 const NAMED_MAX = 12;
 
 interface MapProps {
@@ -29,7 +29,9 @@ interface Projection {
   readonly y: Float32Array;
 }
 
-/** Makes the largest map that fits. One scale for both directions: a distance is the same wherever it is. */
+/**
+ * Makes the largest map that fits. Both axes use the same scale, so that distances do not depend on their direction.
+ */
 function project({ x, y }: Network['places'], width: number, height: number): Projection {
   const range = (values: readonly number[]): readonly [number, number] => [Math.min(...values), Math.max(...values)];
   const [[x0, x1], [y0, y1]] = [range(x), range(y)];
@@ -46,7 +48,7 @@ function project({ x, y }: Network['places'], width: number, height: number): Pr
   };
 }
 
-/** Members as dots: what lies far apart takes long to reach. */
+/** Draws the members as dots, whose distances show their round-trip times. */
 export function DistanceMap({ picture, places, pair, choose }: MapProps) {
   const { members } = picture;
   const box = useRef<HTMLDivElement>(null);

@@ -29,7 +29,7 @@ const MEMBERS_OF: Readonly<Record<Exclude<Kind, 'all'>, readonly LiveEventKind[]
 const SHOWN = 60;
 
 const kind = signal<Kind>('all');
-/** While the list is held, when that began; later events are only counted. */
+/** The time at which the user paused the list, if it is paused. Later events are only counted. */
 const heldAt = signal<number | undefined>(undefined);
 
 export function toggleHold({ at }: Picture): void {
@@ -92,7 +92,7 @@ export function EventsView({ picture }: { readonly picture: Picture }) {
   );
 }
 
-/** Members that come and go have a problem that each single suspicion hides. */
+/** Lists the members that are flapping, which is a problem that no single suspicion reveals. */
 function Often({ picture: { members, events } }: { readonly picture: Picture }) {
   const times = new Map<number, number>();
   for (const event of events) if (event.kind === 'suspected') times.set(event.id, (times.get(event.id) ?? 0) + 1);

@@ -26,7 +26,7 @@ const OUTCOMES = {
 
 /** "Why was it declared dead?": the suspicions of the last hour, and the timeline of one. */
 export function FailuresView({ picture }: { readonly picture: Picture }) {
-  // Asked once: what happens later comes with the changes.
+  // Fetch the suspicions only once, because later ones arrive with the live changes.
   const asked = useAnswer<readonly Suspicion[]>('suspicions', () => 0, picture.run);
   return (
     <Part what="The list of suspicions" answer={asked}>

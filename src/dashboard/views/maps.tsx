@@ -22,7 +22,7 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
   const maps = useAnswer<readonly MapSummary[]>('maps', () => 5000);
   const names = useAnswer<readonly string[]>('map-names', () => 30_000, picture.summary.alive);
   const trouble = useSignal('');
-  // The agent has no copy of a map that only programs use, until somebody wants to see it.
+  // Opens a map at the agent. The agent has no replica of a program's map until somebody asks to see it.
   const open = async (name: string): Promise<void> => {
     try {
       await ask(`maps/${encodeURIComponent(name)}`, { method: 'POST' });

@@ -16,12 +16,12 @@ const OUTCOME_TEXTS: Readonly<Record<Suspicion['outcome'], string>> = {
   left: 'Why was it suspected?',
 };
 
-/** One member, beside the field. For a failed one the first thing is why. */
+/** The details of one member, beside the field. For a failed member, the reason comes first. */
 export function MemberFacts({ picture, id }: { readonly picture: Picture; readonly id: number }) {
   const { members } = picture;
   const name = members.names[id] ?? '';
   const state = members.states[id] ?? 'a';
-  // Asked again when its state changes.
+  // Fetch the details again when the member's state changes.
   const details = useAnswer<MemberDetails>(`member/${encodeURIComponent(name)}`, () => 10_000, state);
   const shards = useAnswer<readonly ShardsSummary[]>('shards', () => 10_000, state);
   const tripMs = members.trips[id];

@@ -9,15 +9,15 @@ import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { age, short } from '../text.ts';
 
-/** Up to so many members there is space for words, and for the last hour of each. */
+/** Up to this many members, the table has room for descriptions and for each member's last hour. */
 export const FEW = 40;
 const ROW_HEIGHT = 36;
-/** Members of which an agent hears this soon after its start were there before, ms. */
+/** A member that the agent learns of within this time of its own start is assumed to have existed before, ms. */
 const JOIN_MS = 10_000;
 
 interface TableProps {
   readonly picture: Picture;
-  /** Members that the reader looks for; undefined: all. */
+  /** The user's filter for members; undefined: all. */
   readonly isWanted: ((id: number) => boolean) | undefined;
 }
 
@@ -26,7 +26,7 @@ export function MemberTable({ picture, isWanted }: TableProps) {
   const { members } = picture;
   const body = useRef<HTMLTableSectionElement>(null);
   const isFew = members.count <= FEW;
-  // A column that says the same of all says nothing.
+  // Show the version column only if the members' versions differ.
   const isMixed = members.dictionaries.versions.filter(Boolean).length > 1;
   const all = orderMembers(members)
     .groups.flatMap(({ ids }) => ids)
@@ -77,7 +77,8 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   const name = members.names[id] ?? '';
   const trip = state === 'f' || state === 'l' ? undefined : members.trips[id];
   const since = members.since[id] ?? 0;
-  // Only members of this release say when they started. Others may have been there before the agent.
+  // Only members of this release announce their start time. For others, which may be older than the agent, the time
+  // shown is only a lower bound.
   const isAtLeast = state === 'a' && members.versions[id] !== 'hearsay' && since < agent.startedAt + JOIN_MS;
   const length = timelineSpan(agent.startedAt, now.value);
   return (

@@ -36,7 +36,7 @@ const SHADES: Readonly<Record<Exclude<Colour, 'table'>, (members: Members) => Sh
   application: shadeApplications,
 };
 
-/** What the reader looked at last; the table shows the same members. */
+/** The colouring that the user has chosen last; the table shows the same members. */
 const colour = signal<Colour>('state');
 
 export function MembersView({ picture }: { readonly picture: Picture }) {
@@ -67,7 +67,7 @@ export function MembersView({ picture }: { readonly picture: Picture }) {
   );
 }
 
-/** Members that the reader looks for; undefined: all. */
+/** Returns the user's filter for members; undefined: all. */
 function wanted({ names, zones, states }: Members): ((id: number) => boolean) | undefined {
   const [state, text] = [only.value, search.value.toLowerCase()];
   if (!state && !text) return undefined;

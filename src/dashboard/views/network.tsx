@@ -62,7 +62,7 @@ interface MemberFieldProps {
   readonly pair: Signal<readonly [string, string]>;
 }
 
-/** Names a member, with the first ones that match what was typed. */
+/** An input for a member's name, which suggests the first names that match what was typed. */
 function MemberField({ label, names, at, pair }: MemberFieldProps) {
   const text = pair.value[at];
   const matching = text === '' ? [] : names.filter((name) => name.includes(text)).slice(0, SUGGESTED);
@@ -87,7 +87,7 @@ function MemberField({ label, names, at, pair }: MemberFieldProps) {
   );
 }
 
-/** Estimated time between two members; what is missing, when one is not known. */
+/** Describes the estimated round trip between two members, or says what is missing if one of them is unknown. */
 function distance({ places }: Network, names: readonly string[], pair: readonly [string, string]): string {
   if (pair.includes('')) return '';
   const [from = -1, to = -1] = pair.map((name) => places.id.indexOf(names.indexOf(name)));
@@ -97,7 +97,9 @@ function distance({ places }: Network, names: readonly string[], pair: readonly 
   return `about ${short(ms)} ms, estimated`;
 }
 
-/** Zones compared with each other. Far zones are slow every day, so a pair is compared with its own past. */
+/**
+ * The matrix of round trips between zones. Distant zones are always slow, so each pair is compared with its own past.
+ */
 function Matrix({ network: { zones, trips, usual } }: { readonly network: Network }) {
   const named = zones.flatMap((zone, i) => (zone ? [[zone, i] as const] : []));
   if (named.length < 2)
@@ -156,7 +158,7 @@ function Matrix({ network: { zones, trips, usual } }: { readonly network: Networ
   );
 }
 
-/** The lines from the agent's zone to the others. */
+/** The links from the agent's zone to the other zones. */
 function Lines({ lines }: { readonly lines: readonly Line[] }) {
   return (
     <section>

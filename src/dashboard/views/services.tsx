@@ -20,7 +20,7 @@ const LISTED_MAX = 200;
 const COLOURS = { failed: 'failed', critical: 'failed', draining: 'left', warning: 'suspect', passing: 'alive' };
 
 export function ServicesView({ picture }: { readonly picture: Picture }) {
-  // The table follows the headline at once.
+  // Fetch again whenever the list of down services changes, so that the table matches the headline at once.
   const down = JSON.stringify(picture.summary.downServices);
   const services = useAnswer<readonly ServiceSummary[]>('services', () => 5000, down);
   const open = services.value?.find(({ name }) => name === route.value.item);
@@ -177,7 +177,7 @@ function Row({ service, hasZones }: RowProps) {
   );
 }
 
-/** What the check of an instance said is asked of its own member when the line is opened. */
+/** One instance's row. When the row is opened, the check's output is requested from the instance's member. */
 function Instance({ instance: { id, member, port, status } }: { readonly instance: ServiceInstance }) {
   const isOpen = useSignal(false);
   const [shape, words] = STATUS[status];

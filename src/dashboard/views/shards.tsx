@@ -11,7 +11,7 @@ import { Part, useAnswer } from '../parts/answer.tsx';
 import { formatRoute } from '../state/route.ts';
 import { num } from '../text.ts';
 
-/** Each request reaches every host, so settled shards are asked less often. */
+/** The polling intervals. Each request reaches every host, so settled shards are polled less often. */
 const EVERY_MS = { settled: 3000, moving: 1000 } as const;
 
 /** Shards and singletons: which host has what, and what is moving. */

@@ -10,12 +10,12 @@ import { age, clock, many } from '../text.ts';
 
 const LINES_MAX = 10;
 const LATEST_MAX = 8;
-/** Events that are looked through for the latest lines. */
+/** The number of recent events that are searched for the list of latest events. */
 const LATEST_FROM = 450;
-/** Lifeguard's score from which on the agent's own member may accuse others wrongly. */
+/** From this Lifeguard health score on, the agent's own member may suspect others wrongly. */
 const UNWELL = 3;
 
-/** What is not as it should be, once for each cause and not once for each member. */
+/** Lists the current problems, with one line per cause instead of one per member. */
 export function WorthALook({ picture }: { readonly picture: Picture }) {
   const { members, suspicions, summary, agent } = picture;
   const open = (id: number) => () => go('members', members.names[id]);
@@ -49,7 +49,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
   const since = (id: number): number => members.since[id] ?? 0;
   for (const state of ['s', 'f'] as const) {
     const groups = together(members.in(state), since, (id) => members.zones[id] ?? '');
-    // Groups first: they have a cause that single ones do not have.
+    // List groups before single members, because a group points to a common cause.
     for (const group of [...groups].sort((a, b) => Number(b.length > 1) - Number(a.length > 1))) {
       const [id] = group;
       const times = group.flatMap((one) => {
@@ -96,7 +96,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
   );
 }
 
-/** The latest events, those of one cause in one line. */
+/** The latest events. Events with the same cause share one line. */
 export function Latest({ picture }: { readonly picture: Picture }) {
   const { members, events } = picture;
   const ofMembers = events

@@ -21,9 +21,9 @@ const NONE: Readonly<Record<keyof typeof KIND_TITLES, string>> = {
   broadcast: 'No program has sent a broadcast since this member started.',
   failed: 'Nobody has failed since this member started.',
 };
-/** The wave plays this many times slower than real time, so that it is visible. */
+/** The animation of the spread (the wave) plays this many times slower than real time, so that it is visible. */
 const SLOWER = 2.5;
-/** Until all answers are there. */
+/** The polling interval until all answers have arrived, ms. */
 const POLL_MS = 500;
 
 const spreadKind = signal<keyof typeof KIND_TITLES>('rumor');
@@ -40,7 +40,10 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
   );
   const spread = answer.value ?? undefined;
   const wave = useMemo(() => spread && waveOf(spread, members.count), [spread, members.count]);
-  /** A rumor was sent: when the previous update began (0: there was none). -1: no rumor is awaited. */
+  /**
+   * While a test rumor is awaited: the start time of the previous update, or 0 if there was none. -1 when no rumor is
+   * awaited.
+   */
   const before = useSignal(-1);
   const refusal = useSignal('');
 
@@ -162,7 +165,7 @@ function describe(wave: Wave | undefined, id: number): string {
   return ms <= moment.value ? `heard it after ${span(ms)}` : 'has not heard it yet';
 }
 
-/** How many members of a zone know, of those that answered. */
+/** How many members of a zone have the update, out of those that answered. */
 function shareOf({ after }: Wave, { group }: Block, zones: readonly string[]): string {
   let [answered, heard] = [0, 0];
   after.forEach((ms, id) => {

@@ -8,9 +8,12 @@ import { many, span } from '../text.ts';
 
 /** Members that fail within this time in one zone have something in common, ms. */
 const TOGETHER_MS = 5000;
-/** Two members that date a failure within this time mean the same one, ms. Their clocks may differ. */
+/**
+ * Two members' reports of a failure refer to the same failure if their times differ by less than this, ms. Their clocks
+ * may differ.
+ */
 const SAME_MS = 60_000;
-/** Height of the picture of the time that is left, and of a line for a member. */
+/** The height of the chart of the time left, and the height of one member's lane. */
 const HIGH = 120;
 const LANE = 28;
 const WITNESSES_MAX = 8;
@@ -42,7 +45,7 @@ function Hearsay({ by, ...props }: TimelineProps & { readonly by: string }) {
   const { id, name, startedAt } = props.timeline;
   const path = `suspicions/${encodeURIComponent(name)}?at=${encodeURIComponent(by)}`;
   const { value } = useAnswer<Suspicion | null>(path, (answer) => (answer ? 0 : RETRY_MS), startedAt);
-  // Its latest suspicion may be another one than that which we heard of.
+  // Check the time, because that member's latest suspicion may not be the one that we heard of.
   const endedAt = value ? value.startedAt + (value.steps.at(-1)?.afterMs ?? 0) : 0;
   if (value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS)
     return <Timeline {...props} timeline={{ ...value, id, startedAt }} />;
@@ -176,7 +179,8 @@ function Step({ step, isHearsay }: { readonly step: SuspicionStep; readonly isHe
 }
 
 /**
- * The time left falls, drops with each member that gets no answer either, and ends at zero or when it speaks.
+ * Charts the time that the suspect had left to refute. It runs down steadily, drops whenever another member confirms
+ * the suspicion, and ends at zero or at the refutation.
  */
 function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly width: number }) {
   const { name, outcome, startedAt, steps, longestMs } = timeline;
@@ -186,7 +190,7 @@ function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly 
   const shown = Math.max(end * 1.06, longestMs / 8);
   const gutter = Math.min(168, width * 0.4);
   const isWide = width > 500;
-  // A little of the time before, in which the probes went unanswered.
+  // Also show a little of the time before the suspicion, in which the probes went unanswered.
   const before = shown * 0.06;
   const x = (ms: number): number => Math.round(gutter + ((ms + before) / (shown + before)) * (width - gutter - 8));
   const y = (leftMs: number): number => Math.round(14 + HIGH * (1 - leftMs / longestMs));

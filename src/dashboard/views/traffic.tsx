@@ -46,21 +46,21 @@ export function TrafficView({ picture: { agent } }: { readonly picture: Picture 
   );
 }
 
-/** Nothing was counted before the agent started. */
+/** Trims the series to the time since the agent's start, before which nothing was counted. */
 function sinceStart(traffic: Traffic, startedAt: number): Traffic {
   const counted = Math.max(1, Math.floor((traffic.endsAt - startedAt) / traffic.everyMs));
   const series = Object.entries(traffic.series).map(([name, values]) => [name, values.slice(-counted)] as const);
   return { ...traffic, series: Object.fromEntries(series) };
 }
 
-/** The time under the pointer, or all that is shown. */
+/** Describes the time under the pointer, or else the whole range that is shown. */
 function timeOf({ series, everyMs, endsAt }: Traffic): string {
   const count = Object.values(series)[0]?.length ?? 0;
   const at = pointed.value;
   return at === undefined ? `Last ${age(count * everyMs)}` : `At ${clock(endsAt - (count - 1 - at) * everyMs)}`;
 }
 
-/** The series as people read them: by the second, and pings that failed as a share. */
+/** Converts the series for display: counts become rates per second, and failed pings a share. */
 function linesOf({ series, everyMs }: Traffic): readonly Line[] {
   const rate = (name: string): readonly number[] => (series[name] ?? []).map((count) => (count * 1000) / everyMs);
   const perSecond = (value: number): string => `${short(value)}/s`;
@@ -107,7 +107,7 @@ function Queues({ queues }: Pick<Traffic, 'queues'>) {
   );
 }
 
-/** Each reason says what to do about it. */
+/** Lists the dropped packets by reason, each with advice. */
 function Drops({ drops }: Pick<Traffic, 'drops'>) {
   const counted = drops.filter(({ count }) => count > 0).sort((a, b) => b.count - a.count);
   return (

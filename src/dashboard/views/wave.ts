@@ -1,13 +1,15 @@
 import type { Spread } from '../../agent/view/messages.ts';
 
-/** Colours of members by when they heard: 0 has not yet, 1 to 5 from early to late, 6 was not asked. */
+/**
+ * The colour classes of members, by when they got the update: 0 = not yet, 1 to 5 = from early to late, 6 = not asked.
+ */
 export const NOT_YET = 0;
 export const NOT_ASKED = 6;
 const CLASSES = 5;
 
 /** How one update reached the members, ready to be drawn. */
 export interface Wave {
-  /** When each member heard of it, by id, ms after the first; -1: it has not said. */
+  /** When each member heard of it, by id, ms after the first; -1: it has not answered. */
   readonly after: Float32Array;
   /** The arrival times in ascending order. */
   readonly times: readonly number[];
@@ -30,12 +32,12 @@ export function classesAt({ after, lastMs }: Wave, moment: number): Uint8Array {
   });
 }
 
-/** When this share of the members knew, ms. */
+/** The time by which this share of the members had the update, ms. */
 export function knownBy({ times }: Wave, share: number): number {
   return times[Math.max(0, Math.ceil(share * times.length) - 1)] ?? 0;
 }
 
-/** How many knew at a moment. */
+/** The number of members that had the update at a given moment. */
 export function heardAt({ times }: Wave, moment: number): number {
   const later = times.findIndex((ms) => ms > moment);
   return later < 0 ? times.length : later;

@@ -112,7 +112,7 @@ class HistoryReader {
     const calls = [...this.#calls].sort(([, a], [, b]) => (a.index ?? 0) - (b.index ?? 0));
     for (const [id, { kind, isOrdered, delivered = 0, index = 0, receipts }] of calls) {
       if (kind !== 'broadcast') continue;
-      // A process may be killed between its acknowledgement and its own report.
+      // Allow for receivers that have ended: a process may be killed between its acknowledgement and its own report.
       const nextCheckpoint = this.#checkpointsAt.find((at) => at > index) ?? Number.POSITIVE_INFINITY;
       const unknown = [...this.#endedAt].filter(
         ([processId, at]) => at > index && at < nextCheckpoint && !receipts.has(processId),

@@ -47,7 +47,7 @@ export class CalmChecker implements Checker {
     if (since === undefined) throw new Error('hearsay: begin() comes first');
     this.#since = undefined;
     const members = simulation.up.length;
-    // A period that has begun counts.
+    // A period that has only begun counts as a whole one.
     const periods = Math.ceil((simulation.nowMs - since.nowMs) / periodMs) + 1;
     let most = 0;
     if (members > 1) {

@@ -214,7 +214,7 @@ export function flipFlop(nodes: Iterable<string>, offMs: number, onMs: number): 
   return ({ to, nowMs }) => (affected.has(to) && nowMs % (offMs + onMs) < offMs ? 'drop' : undefined);
 }
 
-/** Makes everything to and from these nodes take `extraMs` longer than the minimum of a slow connection. */
+/** Gives everything to and from these nodes a delay of `extraMs`. */
 export function slow(nodes: Iterable<string>, extraMs: number): Rule {
   const affected = new Set(nodes);
   return ({ from, to }) => (affected.has(from) || affected.has(to) ? { delayMs: extraMs } : undefined);

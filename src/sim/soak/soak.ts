@@ -9,17 +9,19 @@ import { Mirror, readCells } from './reader.ts';
 import { type SoakClock, Workload, type Writer } from './workload.ts';
 
 const STEP_MS = 250;
-/** A write is everywhere after this time, ms. */
+/** A write must have reached all members after this time, ms. */
 const DELIVERY_MS = 1000;
-/** The same by gossip, and while a member that has ended still counts as alive. */
+/** Replaces DELIVERY_MS when writes spread by gossip, and while a member that has ended still counts as alive. */
 const SLOW_DELIVERY_MS = 6000;
-/** An expiry is noticed within this time, ms: that of a value by its event, and that of an owner. */
+/**
+ * The expiry of a value must cause its event within this time, ms. The same limit applies to the expiry of an owner.
+ */
 const EXPIRY_MS = 2500;
 /** No tombstone lives longer, ms, apart from the skew of the clocks. */
 const TOMBSTONE_MS = 45 * COLLECTOR_MS;
-/** Nothing that a member waits for takes longer, ms. */
+/** The longest time that a member may wait for anything, ms. */
 const WAIT_MS = 30_000;
-/** Every member has the first map. */
+/** The names of the maps. Every member opens the first one. */
 const MAPS = ['common', 'rare'] as const;
 const LAN = { ringIntervalMs: 0, urgentNews: false };
 
@@ -45,7 +47,10 @@ interface Member {
 /** A member that has ended, and that some member still lists as living. */
 interface Ending {
   readonly name: string;
-  /** The ends of its cells, and how long after the last member has noticed it they are due, ms. */
+  /**
+   * The versions that remove the member's cells. Each comes with the delay after which it is due, counted from when the
+   * last member has noticed the end, ms.
+   */
   readonly versions: readonly (readonly [Version, number])[];
 }
 
@@ -126,13 +131,13 @@ export class Soak {
     return member;
   }
 
-  /** A deploy replaces a member. A crash is followed by a start. */
+  /** Changes the membership: either a deploy replaces a member, or a member crashes and a new one starts. */
   async #changeMembers(): Promise<void> {
     const old = this.#pick(this.#members) as Member;
     const isCrash = this.#plan.hasCrashes && this.#random.below(3) === 0 && this.#isDispensable(old, MAPS);
     if (isCrash) {
       old.isEnding = true;
-      // A write is not durable until it has reached another member.
+      // Let the member's writes spread first, because a write is not durable until it has reached another member.
       await this.#pass(this.#deliveryMs);
       this.#note(`${old.node.name} crashes`);
       this.#end(old);
@@ -149,7 +154,7 @@ export class Soak {
     await this.#await(old.cluster.leave());
   }
 
-  /** True when other members have complete copies of those of these maps that the member has. */
+  /** True when, for each of the named maps that this member has open, another member has a complete copy. */
   #isDispensable(member: Member, names: readonly string[]): boolean {
     const others = [...this.#members].filter((other) => other !== member && !other.isEnding);
     return names.every((name) => !member.opened.has(name) || others.some(({ replicas }) => replicas.has(name)));
@@ -290,7 +295,7 @@ export class Soak {
     const { records, tombstones } = stats;
     const tombstonesMax = workload.tombstonesMax(TOMBSTONE_MS + 2 * this.#plan.skewMs);
     if (tombstones > tombstonesMax) return `growth: ${tombstones} tombstones, expected at most ${tombstonesMax}`;
-    // Each member that has run in the last seconds may have a record with the sum of its tombstones.
+    // Each member that has run in the last seconds may have a record with the checksum of its tombstones.
     const recordsMax = workload.valuesMax + tombstonesMax + this.#plan.members + 8;
     return records > recordsMax ? `growth: ${records} records, expected at most ${recordsMax}` : undefined;
   }

@@ -9,7 +9,7 @@ const KEYS = 10;
 const ELEMENTS = 4;
 const LEASES = 5;
 const LEASE_MS = 3000;
-/** A key with this TTL is renewed long before it ends, unless a reader's clock is far ahead. */
+/** The TTL of a key that is renewed long before it expires, unless a reader's clock is far ahead. */
 const RENEWED_MS = 10_000;
 
 /** A member that has a map open and synced. */
@@ -31,7 +31,7 @@ export class Workload {
   readonly #plan: SoakPlan;
   readonly #random: Prng;
   readonly #clock: SoakClock;
-  /** When each write that may leave a tombstone does so, ms. */
+  /** For each write that may leave a tombstone, the time at which it does so, ms. */
   #endsMs: number[] = [];
   /** Each process that has added to the counter leaves a record. */
   readonly #counterParts = new Set<ClusterMap>();
@@ -45,11 +45,11 @@ export class Workload {
 
   /** The most values that a replica may hold. */
   get valuesMax(): number {
-    // A set and a register hold a tag more while one replaces another.
+    // A set and a register each hold one extra tag while a new tag replaces an old one.
     return this.model.ids().length + this.#counterParts.size + ELEMENTS + 1;
   }
 
-  /** The most tombstones that a replica may hold, if none lives longer than this. */
+  /** The most tombstones that a replica may hold, if none lives longer than `lifeMs`. */
   tombstonesMax(lifeMs: number): number {
     this.#endsMs = this.#endsMs.filter((ms) => ms > this.#clock.nowMs() - lifeMs);
     return this.#endsMs.length;
@@ -101,7 +101,7 @@ export class Workload {
     }
   }
 
-  /** Writes leases that expire together. When one has, a listener writes all of them again. */
+  /** Writes leases that expire together. When one of them has expired, a listener writes all of them again. */
   keepLeases(writer: Writer, isRunning: () => boolean): void {
     const renew = (): void => {
       for (let i = 0; i < LEASES; i++) this.#set(writer, `lease-${writer.name}-${i}`, `v${this.#serial++}`, LEASE_MS);
@@ -136,7 +136,7 @@ export class Workload {
   #mayBeRefused({ map }: Writer, id: string, value: string | undefined): boolean {
     if (value === undefined || (id === 'register' && map.register(CRDT).values().length > 0)) return false;
     const isOwnFull = id.startsWith('own/') && [...map.own.entries()].length >= LIMITS.ownRecords;
-    // An expired value keeps its room until the next sweep.
+    // An expired value still counts towards the limits until the next sweep.
     const expiring = this.#endsMs.filter((ms) => Math.abs(ms - this.#clock.nowMs()) < 2000 + this.#plan.skewMs);
     return isOwnFull || this.valuesMax + expiring.length >= LIMITS.records;
   }

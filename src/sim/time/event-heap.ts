@@ -1,13 +1,13 @@
-/** Children of an entry. With four, the way to the top is half as long as with two. */
+/** The number of children of each heap entry. With four, the heap is half as deep as with two. */
 const CHILDREN = 4;
 
 /**
- * Future events, earliest first; events for the same time keep their order. Columns instead of an object per event,
- * because a minute of 10,000 nodes has millions of events. The events themselves stay in their places while the heap
- * moves numbers: moving objects costs more, because the garbage collector must track each move.
+ * Future events, earliest first; events for the same time keep their order. The heap uses parallel arrays instead of an
+ * object per event, because a minute of 10,000 nodes has millions of events. The events themselves stay in their places
+ * while the heap moves numbers: moving objects costs more, because the garbage collector must track each move.
  */
 export class EventHeap<T> {
-  // In the order of the heap.
+  // The times of the events, in heap order.
   #times = new Float64Array(1024);
   #orders = new Float64Array(1024);
   #places = new Int32Array(1024);
@@ -34,7 +34,7 @@ export class EventHeap<T> {
     this.#items[place] = item;
     const times = this.#times;
     let at = this.#size++;
-    // The new event is the last one of its time.
+    // Sift up. The new event comes after all existing events with the same time.
     while (at > 0) {
       const up = ((at - 1) / CHILDREN) | 0;
       if (atMs >= (times[up] as number)) break;

@@ -39,7 +39,7 @@ export class Flow {
       life: 0,
       run: () => {
         timeline.in(tickMs, step);
-        // We do not know whether one of the test's timers was due, so assume it.
+        // We cannot tell whether one of the test's timers has fired, so assume that one has.
         this.onInput();
         tick(tickMs);
       },
@@ -60,7 +60,7 @@ export class Flow {
     });
   }
 
-  /** Lets time pass until a promise is settled for which the program of this node waits. */
+  /** Lets time pass until the promise settles. The program of `node` is the one that waits for it. */
   during<T>(node: Process, promise: Promise<T>): Promise<T> {
     const call: Call = { node, life: node.life };
     this.#calls.add(call);
@@ -77,8 +77,8 @@ export class Flow {
     atNextTurn(this.#step);
   }
 
-  // Not an async function: under a test runner a promise costs more than a turn of the event loop, and there
-  // may be one turn per ms.
+  // This is not an async function, because under a test runner a promise costs more than a turn of the event loop, and
+  // there may be one turn per ms.
   readonly #step = (): void => {
     this.#isFlowing = this.#waits.size > 0 || this.#isCalling();
     if (!this.#isFlowing) return;
@@ -94,7 +94,7 @@ export class Flow {
     }
   };
 
-  /** Advances time until the program has received something or somebody need not wait any longer. */
+  /** Advances time until the program has received something or a wait is over. */
   #advance(): void {
     if (this.#answer(false)) return;
     let endMs = this.#timeline.nowMs + SLICE_MS;
@@ -118,8 +118,8 @@ export class Flow {
   }
 
   /**
-   * Answers everybody whose condition is true, and, after everything for this moment has happened, everybody
-   * whose time is over. Returns true when there was one.
+   * Resolves the waits whose condition is true. Once all steps of the current moment have run, it also resolves those
+   * whose time is up. Returns true when it has resolved any.
    */
   #answer(isAllDone: boolean): boolean {
     const before = this.#waits.size;

@@ -7,7 +7,7 @@ export const COST_US = { turn: 10, packet: 10, byte: 0.01, streamWrite: 100 } as
 /** For the sender of a datagram, and again for its receiver. */
 export const packetCostUs = ({ length }: Uint8Array): number => COST_US.packet + COST_US.byte * length;
 
-/** Long enough for the steps that are due now to run first, ms. */
+/** A delay that is just long enough for the steps that are due now to run first, ms. */
 const AFTERWARDS_MS = 1e-6;
 
 /** A budget of CPU time that the nodes of a simulation share. */

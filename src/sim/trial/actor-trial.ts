@@ -12,7 +12,10 @@ import { stage, type TrialOptions, type TrialReport } from './play.ts';
 const HOSTS_MAX = 5;
 const QUORUM = 3;
 const EPISODES = 2;
-/** Simulated streams never retransmit, so a shorter cut would lose the calls that TCP delivers after it, ms. */
+/**
+ * The shortest cut, ms. Simulated streams never retransmit, so a shorter cut would lose calls that real TCP would still
+ * deliver after the cut.
+ */
 const CUT_MIN_MS = 1000;
 const DISTURBANCES = ['cut', 'pause', 'block', 'databaseCut', 'powerLoss', 'lock'] as const;
 const STALLED_STARTS = ['pausedStart', 'blockedStart'] as const;
@@ -24,13 +27,13 @@ interface Plan {
   readonly episodes: readonly (readonly ActorFault[])[];
 }
 
-/** Most episodes have one fault, so that some keys stay untouched. */
+/** Draws the plan of a trial. Most episodes have only one fault, so that some keys stay unaffected. */
 function drawPlan(seed: number, random: Prng): Plan {
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const isDefault = seed % 4 === 1;
   const quorum = isDefault ? 1 : pick([1, QUORUM]);
   const options = isDefault ? {} : { count: pick([4, 24]), quorum, idleMs: pick([0, 500]) };
-  // The quorum survives the loss of one host.
+  // Keep one host more than the quorum, so that the quorum survives the loss of one host.
   const least = quorum + 1;
   let started = 0;
   const hosts = Array.from({ length: least + random.below(2) }, () => `h${started++}`);

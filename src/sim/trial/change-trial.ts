@@ -20,9 +20,9 @@ export interface ChangeSetting {
 /** What a change has cost. */
 export interface ChangeCost {
   readonly kind: string;
-  /** Per member, beyond the idle traffic. */
+  /** The packets per member, beyond the idle traffic. */
   readonly packets: number;
-  /** Until every member had it. */
+  /** The time until every member had the change, ms. */
   readonly ms: number;
 }
 
@@ -45,14 +45,17 @@ interface Change {
 
 /** Packets per member and update. */
 const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
-/** Packets per update and zone at any cluster size: the origin's own gossip and the second relay, and probes. */
+/**
+ * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` covers the origin's own
+ * gossip and the second relay, and `probes` the probes.
+ */
 const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
 /** A majority poll asks up to 64 members, and each costs four packets. */
 const POLL_PACKETS = 256;
-/** Until all have an update, ms, without the time between zones. */
+/** Time limits until all members have an update, ms, not counting the time between zones. */
 const ARRIVAL_MS = { plain: 250, repaired: 1000 } as const;
 const SETTLE_MS = 15_000;
-/** An idle member sends this many packets per second, and up to this many more in some. */
+/** An idle member sends `mean` packets per second, and in some seconds up to `variation` more. */
 const IDLE_PACKETS = { mean: 5.1, variation: 3 } as const;
 /** An idle member's probes repeat after this time, ms. */
 const WINDOW_MS = 16_000;
@@ -60,7 +63,7 @@ const STEP_MS = 10;
 const GAP_MS = 150;
 const PAUSE_MS = 1000;
 const ZONE_DELAY_MS = 30;
-/** The members before this one make the changes. */
+/** The index of the first member that only observes. The members before it make the changes. */
 const FIRST_BYSTANDER = 8;
 
 const PROBES: readonly unknown[] = [MESSAGE.ping, MESSAGE.indirectPing, MESSAGE.ack, MESSAGE.nack];
@@ -121,11 +124,11 @@ class ChangeTrial {
   idlePackets = 0;
   readonly #simulation: Simulation;
   readonly #setting: ChangeSetting;
-  /** Of all names. It decides the order on the ring, and the slices. */
+  /** The prefix of all member names. It determines the order on the ring, and the slices. */
   readonly #prefix: string;
   /** The member that receives nothing, and until when. */
   #gap = { name: '', untilMs: 0 };
-  /** Packets so far that were no bare probes, and their idle rate per member and second. */
+  /** The number of packets so far that were not bare probes, and their rate per member and second when idle. */
   #others = 0;
   #idleOthers = 0;
   readonly #problems: string[] = [];
@@ -257,8 +260,8 @@ class ChangeTrial {
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // The probes that lost packets cause are not the change's, and vary by more than it costs. So only runs that lose
-    // nothing count probes, and only they have an allowance for them.
+    // Lost packets cause extra probes, which are not part of the change's cost and vary by more than that cost. So
+    // probes are counted, and have an allowance, only in runs without loss.
     const countsProbes = loss === 0 && !hasGap;
     const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
     const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);

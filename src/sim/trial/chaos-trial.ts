@@ -9,8 +9,8 @@ import { stage } from './play.ts';
 const MINUTE_MS = 60_000;
 
 /**
- * A simulated member costs about the same in each second, so trials that are large or long are the rare ones.
- * `per` is out of 1,000 seeds.
+ * The sizes and lengths of trials. A trial costs about its members times its duration, so large or long ones are drawn
+ * rarely. `per` says how many of 1,000 seeds get that scale.
  */
 const SCALES = [
   { per: 950, members: [4, 8], minutes: [1, 2], gapMs: 3000, operationMs: 1000 },

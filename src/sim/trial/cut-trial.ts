@@ -16,9 +16,9 @@ export interface Cut {
   readonly share: number;
   /** Duration of each cut, ms. */
   readonly cutMs: number;
-  /** How often. The network works for up to two seconds in between. */
+  /** The number of cuts. The network works for up to two seconds in between. */
   readonly times: number;
-  /** 0 = none. The cut runs across them. */
+  /** The number of zones; 0 = none. The cut runs across the zones. */
   readonly zones: number;
   /** The members have the option `seeds`. */
   readonly hasSeeds: boolean;

@@ -34,7 +34,7 @@ export interface DetectorSetting {
   readonly faults: readonly (typeof FAULTS)[number][];
   /** The share of datagrams that arrive twice. */
   readonly duplication: number;
-  /** Processes end like after `kill -9`, not with their machines. */
+  /** True when processes end as after `kill -9`, and false when their machines die. */
   readonly closeSockets: boolean;
 }
 
@@ -44,7 +44,7 @@ function drawSetting(seed: number): DetectorSetting {
   const members = 6 + random.below(pick(7, 7, 35));
   const faults = [pick(...FAULTS), pick(...FAULTS)];
   return {
-    // Late accusations need a cluster with slices.
+    // Restarts test late accusations, which need a cluster that is large enough to have slices.
     members: faults.includes('restarts') ? 40 : members,
     faults,
     duplication: pick(0, 0, 0.3),

@@ -114,7 +114,8 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
                 engine.commandLayer(now, 'broadcast', 'send', { data, wantsReport: i % 4 === 0 });
               }
             });
-            // By gossip, as older members send them. They fill the queue, until the next packet leaves.
+            // Also broadcast by gossip, as older members do. These messages fill the queue until the next packet is
+            // sent.
             simulation.act(first, (engine, now) => {
               for (let i = 0; i < count; i++) engine.broadcast(now, bytesOf(`news ${fault.at} ${i}`));
             });

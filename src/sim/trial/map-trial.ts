@@ -46,9 +46,9 @@ function draw(prng: Prng): MapParameters {
       ownerTtlMs: pick([5000, 20_000, 60_000]),
       gossipFanout: pick([0, 2, 3]),
       strategy: pick(['checksumFirst', 'checksumFirst', 'checksumFirst', 'range', 'merkle']),
-      // A node may come back with a write that nobody else has seen and that is older than a deletion whose
-      // tombstone is gone everywhere else. If it does not meet one of these sites, it restores the value.
-      // This is the limit of the method.
+      // A node may return with a write that nobody else has seen, and that is older than a deletion whose tombstone was
+      // collected. Unless the node meets one of the retention sites, which keep dormant tombstones, the deleted value
+      // comes back. That is a known limit of the method.
       retentionSites: pick([4, NODES_MAX]),
       packetBytes: pick([512, 1200]),
     },

@@ -6,7 +6,7 @@ import type { Simulation } from '../simulation.ts';
 import type { CpuBudget } from '../time/shared-cpu.ts';
 import { play, type TrialOptions, type TrialReport } from './play.ts';
 
-/** The CPU before and after the overload. It is that of 10,000 members on two cores, times this. */
+/** The CPU budget before and after the overload, as a multiple of what a member gets when 10,000 share two cores. */
 const HEADROOM = 10;
 const CORES_PER_MEMBER = 2 / 10_000;
 const SETTLE_MS = 12_000;
@@ -14,8 +14,9 @@ const IDLE_MS = 4000;
 /** The cluster must agree and be idle this soon after it has got its CPU back. */
 const RECOVERY_MS = 10_000;
 /**
- * Packets per member and second of a cluster that counts as idle: four heartbeats, and a ping with its ack in each
- * period, which lasts until the members have been undisturbed for a while. The rest is the search for the dead.
+ * The most packets per member and second at which a cluster counts as idle. They are four heartbeats, and a ping with
+ * its ack in each period; these pings continue until the members have been undisturbed for a while. The rest allows for
+ * pings to dead members.
  */
 const IDLE_PACKETS_MAX = 8;
 

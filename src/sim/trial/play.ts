@@ -10,7 +10,7 @@ export interface Playable {
   run(): void;
   /** Virtual time until the healed cluster agreed, ms. */
   readonly healMs: number;
-  /** What counts for the digest beside the trace: the state in the end. */
+  /** The final state, which goes into the digest in addition to the trace. */
   endState?(): Iterable<string>;
 }
 

@@ -55,7 +55,7 @@ function drawPlan(seed: number): Plan {
     const changed = change === 'join' ? newHosts(1 + random.below(HOSTS_MAX - running.length)) : [pick(running)];
     if (change === 'join') running = [...running, ...changed];
     else if (change !== 'restart') running = running.filter((name) => !changed.includes(name));
-    // A change just before a disturbance has its handoffs interrupted.
+    // Sometimes change the hosts just before the disturbance, so that it interrupts the handoffs.
     const changeMs = pick([Math.max(0, atMs - random.below(pick([10, 400]))), random.below(atMs + ms + 1500)]);
     return [...faults, { kind: change, hosts: changed, atMs: changeMs }];
   };

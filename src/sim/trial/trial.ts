@@ -158,7 +158,8 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // An incarnation that forged updates have raised is followed one leap per exchange, and each leap is gossiped.
+    // Wait until forged incarnations have spread. Members follow a raised incarnation by one bounded leap per exchange,
+    // and each leap is gossiped.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);
@@ -217,7 +218,7 @@ function isTrueEverywhere({ up }: Simulation): boolean {
       const member = node.member(name);
       if (member === undefined || !sameEndpoint(member.address, address)) return false;
       if (member.stalled !== engine.self.stalled) return false;
-      // A node that is several leaps behind catches up with one of them in each exchange (protocol §9.8).
+      // Accept a lower incarnation: a node that is far behind catches up by only one leap per exchange (protocol §9.8).
       return member.incarnation <= engine.self.incarnation && bytesEqual(member.meta, engine.self.meta);
     }),
   );

@@ -19,14 +19,14 @@ const SIZE_MAX = 7;
 
 /** Parameters from the seed, besides the moments of the faults. */
 interface ZoneParameters {
-  /** Number of members of each zone. The last ones have no zone. */
+  /** The number of members in each zone. `withoutZone` further members have no zone. */
   readonly sizes: readonly number[];
   readonly withoutZone: number;
   readonly profile: 'fast' | 'lan';
-  /** One way between two zones, ms, and the share of packets that is lost there. */
+  /** The one-way delay between two zones, ms, and the share of packets that is lost there. */
   readonly lineMs: number;
   readonly loss: number;
-  /** Only the links between the zones fail. Then nobody may be suspected. */
+  /** True when only the links between the zones fail. Then nobody may be suspected. */
   readonly isCalm: boolean;
   readonly faults: number;
 }
@@ -196,7 +196,7 @@ class ZoneTrial implements Playable {
       default: {
         const its = this.#zones.get(name) as string;
         if (its === '' || !simulation.node(name).isUp) return () => {};
-        // The member claims to be in another zone, and very old.
+        // The member claims to be in another zone, and to have started very long ago.
         record(`${name} says that it is in ${zone || its}`);
         this.#setTags(name, zone || its, 0);
         return () => {

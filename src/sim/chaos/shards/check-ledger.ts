@@ -19,7 +19,10 @@ export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge 
   const outcomes = { acknowledged: new Set<string>(), refused: new Set<string>() };
   /** The host that gained each shard last. */
   const owners = new Map<number, string>();
-  /** The contents before the present faults, and what these faults have done. */
+  /**
+   * The shards' contents before the current faults began, and whether these faults have caused a split or ended a
+   * process.
+   */
   let earlier = new Set<string>();
   let since = { isSplit: false, hasEnded: false };
   for (const entry of ledger) {

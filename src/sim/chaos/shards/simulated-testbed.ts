@@ -42,7 +42,7 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     // Any logger but the default one keeps the expected warnings off standard error.
     node.logger = { ...silentLogger };
     const cluster = simulation.cluster(name);
-    // A restarted node has only its first seeds, which may be gone.
+    // Join explicitly, because a restarted node knows only the seeds of its first start, which may be gone.
     if (isKnown && seeds.length > 0) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
     if (seeds.length > 0) await simulation.untilAsync(() => node.engine.aliveCount > 1, SHARDS_SETTLE_MS);
     const sleep = (ms: number) => new Promise<void>((resolve) => node.link?.clock.after(ms, resolve));
