@@ -5,9 +5,9 @@ import { stopped } from '../bridge/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
 /**
- * Routes the program's ask() calls to named members. A request to one member travels on the link as `about u8
- * | data`; the reply is `outcome u8 | data`. Requests to several, and those that the link has not taken,
- * queue for the layer `messages`.
+ * Routes the program's ask() calls to named members. A request to one member travels on the link as
+ * `about u8 | data`; the reply is `outcome u8 | data`. Requests to several members, and those that the link has not
+ * accepted, are queued for the layer `messages`.
  */
 export class AskRouter {
   readonly #links: MemberCalls;
