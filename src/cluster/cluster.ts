@@ -153,7 +153,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
       true,
-      // The clock is read after each event, so use the wall clock, which is several times cheaper than the monotonic.
+      // Use the wall clock: it is read after each event, and is several times cheaper than the monotonic clock.
       () => clock.wallMs(),
     );
   }
