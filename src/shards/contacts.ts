@@ -44,7 +44,7 @@ export class Contacts {
     return this.#confirmations.get(member)?.sentMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Tells the engine whom to probe, if that has changed or with `isForced`. */
+  /** Tells the engine which members to probe. Does so only if that list has changed, or if `isForced` is set. */
   update(isForced = false): void {
     let hasChanged = isForced;
     for (const [holder, known] of this.#holders) {
@@ -74,7 +74,8 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // A delayed request distorts the engine's estimate of our clock, and each new request lets it correct that.
+    // When a lease is overdue, force a new request to the engine. A delayed request distorts the engine's estimate of
+    // our clock, and each new request lets it correct that estimate.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

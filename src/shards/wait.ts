@@ -9,7 +9,7 @@ const POLL_MAX_MS = 400;
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
-/** The program has configured this delay itself, so it causes no warning. */
+/** The obstacle during `minUptimeMs`. The program has configured this delay itself, so it causes no warning. */
 const WARM_UP = 'the end of its `minUptimeMs`';
 
 /** One call of ready() or settled(). */
@@ -24,7 +24,10 @@ export class Wait {
     this.#goal = goal;
   }
 
-  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
+  /**
+   * Polls until the wait is over or `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID when
+   * this host's `count` or store differs from that of the others.
+   */
   async run(signal: AbortSignal | undefined): Promise<void> {
     const group = this.#group;
     const { context } = group;
@@ -74,7 +77,7 @@ export class Wait {
     return context.hosts.view === view ? undefined : 'the list of hosts to stop changing';
   }
 
-  /** undefined when all shards that this member should have are open. */
+  /** Describes what this host still waits for; undefined when all shards that it should have are open. */
   #beforeOwnShards(): string | undefined {
     const { context, host } = this.#group;
     if (!host) return undefined;

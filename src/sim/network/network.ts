@@ -6,7 +6,7 @@ export type LatencyModel =
   | { readonly kind: 'fixed'; readonly ms: number }
   /** A minimum plus an exponential tail. Typical values: 0.2 + 0.3 for a quiet LAN, 20 + 10 for a WAN. */
   | { readonly kind: 'exponential'; readonly floorMs: number; readonly meanTailMs: number }
-  /** One of these delays at random: half of the measured round trips. */
+  /** A delay drawn at random from this list, which holds half of each measured round trip. */
   | { readonly kind: 'measured'; readonly ms: readonly number[] };
 
 /** Latency models for a LAN and a WAN. */
@@ -214,7 +214,7 @@ export function flipFlop(nodes: Iterable<string>, offMs: number, onMs: number): 
   return ({ to, nowMs }) => (affected.has(to) && nowMs % (offMs + onMs) < offMs ? 'drop' : undefined);
 }
 
-/** Makes everything to and from these nodes take `extraMs` longer than the minimum of a slow connection. */
+/** Gives everything to and from these nodes a delay of `extraMs`. */
 export function slow(nodes: Iterable<string>, extraMs: number): Rule {
   const affected = new Set(nodes);
   return ({ from, to }) => (affected.has(from) || affected.has(to) ? { delayMs: extraMs } : undefined);
