@@ -5,8 +5,8 @@ import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
 /**
- * Maximum number of identical log lines about members per second. When thousands join at once, the rest are only
- * counted.
+ * Maximum number of log lines about members with the same message per second. When thousands join at once, the rest are
+ * only counted.
  */
 const ALIKE_MAX = 20;
 const ALIKE_MS = 1000;

@@ -74,8 +74,8 @@ export class ShardHealth {
     }
     const [wasDown, isDown] = [before !== undefined && ownerless(before) > 0, ownerless(now) > 0];
     if (isDown && !wasDown) yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
-    // Also report a failed host whose shards were never seen down, because a takeover may begin and end between two
-    // surveys.
+    // Also report 'available' after a host has failed, even if its shards were never seen down, because a takeover may
+    // begin and end between two surveys.
     if ((wasDown || failed.length > 0) && !isDown) yield { kind: 'available', name: '', text: now.name };
   }
 }

@@ -448,7 +448,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * The living member that has run for the longest time, the same on every node that sees the same members: the
    * simplest way to have one leader. A hint, not a lock. It changes only when that member leaves or is declared dead.
-   * Age is `startedAt`; members without one count as young, and names break ties.
+   * Age is `startedAt`; members without one count as young, and on a tie the name that sorts first wins.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
     return oldestOf(this.members({ all: true }), options);

@@ -6,7 +6,7 @@ import type { Epoch } from './lineage.ts';
 /** How long calls are held while the host checks whether it has missed a claim, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
-/** The low digits of a generation identify its claimant, so the sides of a partition use different generations. */
+/** The low digits of a generation are a hash of its claimant, so the sides of a partition use different ones. */
 const GENERATION_STEP = 65_536;
 /**
  * The high digits of a generation are a hybrid logical clock with this resolution, ms. It orders the generations of

@@ -143,8 +143,8 @@ function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearc
   };
   return {
     subject: `kv/${prefix}`,
-    // A query on an empty prefix wakes at any KV write. Spring Cloud watches several prefixes in turn, and relies on
-    // this to get past the empty ones.
+    // A query on a prefix without keys wakes at any KV write. Spring Cloud watches several prefixes in turn, and relies
+    // on this to get past the empty ones.
     subjectWhenEmpty: 'kv/',
     isPrefix: true,
     read,

@@ -65,7 +65,7 @@ export class UdpSockets {
     if (this.#sockets.has(address)) return;
     const socket = createSocket({ type: isIPv6(address) ? 'udp6' : 'udp4', lookup: keepAddress });
     this.#sockets.set(address, socket);
-    // Wait for 'listening' before the bind: the socket emits it at once, because it has no name to look up.
+    // Subscribe to 'listening' before the bind: the socket emits it at once, because it has no name to look up.
     const isBound = once(socket, 'listening');
     socket.bind(this.#port, address);
     try {

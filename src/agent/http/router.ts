@@ -17,8 +17,8 @@ export class Router {
   /** The routes, by the number of segments in their paths. Routes with fewer parameters come first. */
   readonly #entries = new Map<number, Entry[]>();
   /**
-   * The routes whose last parameter takes the rest of the path. They are tried when no route has the same number of
-   * segments as the path.
+   * The routes whose last parameter takes the rest of the path. They are tried when no route with the same number of
+   * segments matches.
    */
   readonly #open: Entry[] = [];
   readonly #paths: readonly string[];

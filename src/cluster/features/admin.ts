@@ -40,7 +40,7 @@ const TIMEOUT_MS = 2000;
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
 /**
- * Maximum number of times that a step pauses for the gossip queue to empty. Other updates may keep the queue full
+ * Maximum number of times that a step pauses for its updates to be sent. Other updates may keep the gossip queue full
  * forever.
  */
 const PRUNE_PAUSES_MAX = 50;

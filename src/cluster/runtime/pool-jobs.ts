@@ -10,7 +10,7 @@ const FAILED: OpenOutcome = {
   answered: false,
 };
 
-/** Decodes and encodes large messages in the pool's thread. */
+/** Opens (decrypts and decompresses) and compresses large messages in the pool's thread. */
 export class PoolJobs implements StreamJobs {
   #backend: BackendName = 'js';
   #isStarted = false;

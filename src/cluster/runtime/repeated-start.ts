@@ -14,8 +14,9 @@ const LAST_START = Symbol.for('hearsay.lastStart');
 const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly cluster: WeakRef<Started> } };
 
 /**
- * Warns when a member is started with the same settings as one that still runs in this process, as after a hot reload.
- * There is no warning with a `name` or a `bind`, because a repeated start then either fails by itself or is intended.
+ * Warns when a member is started with the same seeds and label as the previous one of this process, which still runs,
+ * as after a hot reload. There is no warning with a `name` or a `bind`, because a repeated start then either fails by
+ * itself or is intended.
  */
 export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {
   if (naming === 'given' || bind !== undefined) return;

@@ -188,7 +188,7 @@ export class WorkerBridge implements Bridge {
     this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
   }
 
-  /** Handles a message from the worker. Returns false when it is an unsolicited report, which is handled elsewhere. */
+  /** Handles the worker's answers and new arenas. Returns false for any other report, which is handled elsewhere. */
   #receive(message: Exclude<FromWorker, number | Uint8Array>): boolean {
     switch (message.kind) {
       case 'answer':

@@ -135,7 +135,7 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
         },
       ];
     case 'lies': {
-      // An unknown sender who knows the cluster sends forged updates about one member, and spoofs other members.
+      // An unknown sender who knows the cluster sends forged updates about one member, and invents other members.
       const prng = new Prng(Math.round(1000 * (fault.at + fault.strength)));
       const count = Math.max(1, Math.ceil(((untilMs - fromMs) / periodMs) * LIES_PER_PERIOD));
       return Array.from({ length: count }, (_, i) => ({
