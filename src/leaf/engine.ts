@@ -35,8 +35,8 @@ const SEEN_MAX = 2 * UPDATES_MAX;
 const DOUBT_MS = 1000;
 /**
  * A leaf that has lost its core member also asks for the broadcasts from up to this many ms before that member's last
- * answer, because they may have been lost together with the core member. It never asks for broadcasts from before its
- * own start.
+ * answer, because they may have been lost together with the core member. It goes back no further than DOUBT_MS before
+ * it was first accepted, because earlier broadcasts do not concern it.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */

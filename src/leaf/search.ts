@@ -49,7 +49,7 @@ export class Search {
   /** The core members in our order of preference, which is derived from our name. */
   #places: readonly Address[] = [];
   readonly #trials = new Map<string, Trial>();
-  /** The core members that have not answered, each with the time until which it is skipped. */
+  /** The core members that have not answered, each with the time until which it is asked last. */
   readonly #silent = new Map<string, number>();
   /** Who is still to be asked, best first. */
   #left: Address[] = [];

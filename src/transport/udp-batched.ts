@@ -254,8 +254,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Delivers the received datagrams in turns, for at most PASS_MS. `isPolled` is true when the event loop has just
-   * reported the socket.
+   * Delivers the received datagrams in turns, until none are left, or PASS_MS is over and at least `passPackets` were
+   * delivered. `isPolled` is true when the event loop has just reported the socket.
    */
   #drain(isPolled: boolean): void {
     const endMs = performance.now() + PASS_MS;

@@ -135,7 +135,7 @@ export class DgramSocket implements PacketSocket {
     if (this.#waiting.push({ from, bytes }) === 1) setImmediate(() => this.#deliver());
   }
 
-  /** Delivers the received datagrams in turns, for at most PASS_MS. */
+  /** Delivers the received datagrams in turns. Once PASS_MS is over, it begins no further turn in this pass. */
   #deliver(): void {
     const endMs = performance.now() + PASS_MS;
     let done = 0;

@@ -61,7 +61,7 @@ export const EXT = {
   fast: 16,
   /** The member has opened a replicated map. */
   state: 32,
-  /** Bits 6 and 7: the length of the pauses that its process has had (protocol §24.7). */
+  /** Bits 6 and 7: the pause level, a measure of the length of its process's occasional pauses (protocol §24.7). */
   pauseShift: 6,
   /**
    * Bits 8..31: a sequence number. The member increments it whenever it changes the flags, so that receivers can tell

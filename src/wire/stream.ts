@@ -29,7 +29,7 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
  */
 
 const FRAME_HEADER_BYTES = 5;
-/** The maximum number of bytes that may follow the end of a message in the chunk that contains it. */
+/** Extra capacity for the bytes that may follow the end of a message in its last chunk. */
 const CHUNK_BYTES = 128 * 1024;
 /** Capacity that is allocated but not yet written counts as held memory at 1 / UNWRITTEN_SHARE of its size. */
 const UNWRITTEN_SHARE = 4;

@@ -58,8 +58,8 @@ export class BroadcastLane {
   readonly #part = new Uint32Array(UNSORTED_MAX);
 
   /**
-   * For each entry in the current packet: its position in the lane. `#movers` has the new positions of the entries that
-   * stay in the queue.
+   * For each entry in the current packet: its position in the lane. `#movers` has the entries that stay in the queue,
+   * and `#targets` has their new positions.
    */
   readonly #positions = new Uint32Array(COMPOUND_PARTS_MAX);
   readonly #movers = new Uint32Array(COMPOUND_PARTS_MAX);

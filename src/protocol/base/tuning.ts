@@ -155,8 +155,8 @@ export const DEFAULT_PROFILE: ProfileName = 'fast';
 export const PROFILE_NAMES = Object.keys(PRESETS) as readonly ProfileName[];
 
 /**
- * The tuning values that decide how soon SWIM declares a member dead. In the fast profile the ring would detect the
- * failure first, so they would have no effect.
+ * The tuning values that decide how soon SWIM declares a member dead. In the fast profile the ring would overrule them,
+ * because it detects a failure first.
  */
 const DETECTION: readonly TuningName[] = [
   'probeIntervalMs',

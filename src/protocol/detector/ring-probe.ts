@@ -152,8 +152,8 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * True when a failed member may precede this one on the ring. A whole run of consecutive members may have failed, and
-   * they are probed concurrently.
+   * True when any running ring probe, including this one, was skipped or is repeated. A whole run of failed members may
+   * follow a silent one on the ring, and they are probed concurrently.
    */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');

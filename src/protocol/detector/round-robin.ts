@@ -65,9 +65,9 @@ export class RoundRobin {
       // Allow one step along the probe list for each running probe, and one for the end of the list. Otherwise a
       // cluster of two would skip every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Occasionally probe a member on the ring even though it sends heartbeats. Only the predecessor receives a
-      // member's heartbeats, and it may be faulty itself. Also, an on-path attacker can replay the heartbeats of a dead
-      // member, but cannot answer a new sequence number.
+      // Occasionally probe our predecessor, although it sends heartbeats. Only its own predecessor receives them, and
+      // that member may be faulty. Also, an on-path attacker can replay the heartbeats of a dead member, but cannot
+      // answer a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }

@@ -142,8 +142,8 @@ export class AddressValidation {
   }
 
   /**
-   * Holds back the update, and pings the newcomer once. Returns false when too many validations are running, or a
-   * newcomer with another name has the same address.
+   * Holds back the update, and pings the newcomer unless its validation is already running. Returns false when too many
+   * validations are running, or a newcomer with another name has the same address.
    */
   #ask(nowMs: number, record: RecordView): boolean {
     const { config, self, timers } = this.#context;

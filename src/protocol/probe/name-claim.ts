@@ -65,8 +65,8 @@ export class NameClaim implements Waiting {
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * An earlier address of our name at which nobody answered. If a member still lists us there, we repeat the leave
-   * announcement without probing again.
+   * An earlier address of our name at which nobody answered. If a member still lists us there, we repeat the updates
+   * about our previous process without probing again.
    */
   #empty: Address | undefined;
 

@@ -162,7 +162,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a record again as ours, with `stamp` or else the clock's next stamp. Its expiry time shifts with the stamp.
+   * Writes a record again as ours, with `stamp` or else the clock's next stamp. A given `stamp` also shifts the
+   * record's expiry time.
    */
   rewrite(slot: number, stamp?: Stamp): void {
     const { key, kind, timeMs, value } = copyEntry(this.read(slot));
