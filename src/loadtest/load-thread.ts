@@ -177,8 +177,8 @@ export class LoadThread {
     const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
     const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
     const config: EngineConfig = PROFILES[profile]({
-      // No compression: one listener serves all streams of a thread. Compressing the states of thousands of nodes on
-      // two processors would take most of the time.
+      // No compression: thousands of nodes share a few threads, so compressing their states would take most of the CPU
+      // time.
       compression: false,
       layers: [{ kind: broadcast }, ...(meta ? [{ kind: zoneLayer }] : [])],
       ...(meta && { meta }),

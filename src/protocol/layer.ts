@@ -264,9 +264,9 @@ export interface LayerPort {
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Sends `firstHop` to the slice leaders, who pass it on by calling this without a `firstHop`. `secondHop`
-   * goes to the members of our slice that have maps. It is not sent when we pass a `firstHop` and are not the slice's
-   * leader.
+   * @internal Spreads a message in two hops. Its origin passes `firstHop`, which goes to the slice leaders, and each
+   * leader then calls this with `secondHop` alone. `secondHop` goes to the members of the caller's slice that have
+   * maps. The origin sends it only if it leads a slice itself.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   /**

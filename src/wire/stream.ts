@@ -55,7 +55,7 @@ export class StreamSeal {
 
   /** The first step of wrap(): compresses the message, unless it is sent uncompressed. */
   pack(message: Uint8Array): Uint8Array {
-    return this.#isPacked(message) ? pack({ kind: 'pack', message }, this.options) : message;
+    return this.#needsPacking(message) ? pack({ kind: 'pack', message }, this.options) : message;
   }
 
   /**
@@ -63,14 +63,14 @@ export class StreamSeal {
    * with wrapPacked().
    */
   packJob(message: Uint8Array): PackJob | undefined {
-    return this.#isPacked(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
+    return this.#needsPacking(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
   }
 
   /**
    * True when a message is to be compressed with LZW. A delta push-pull is not: its rows are packed already, so LZW
    * would make it longer.
    */
-  #isPacked(message: Uint8Array): boolean {
+  #needsPacking(message: Uint8Array): boolean {
     return this.options.compression && message[0] !== MESSAGE.sync;
   }
 

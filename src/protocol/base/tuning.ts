@@ -56,7 +56,7 @@ export const TUNING = {
   gossipToTheDeadMs: { default: 30_000, min: 0, max: 0x7fffffff },
   /** Members that have failed or left stay in the list for this long, for operators. */
   keepGoneMs: { default: 0, min: 0, max: 0x7fffffff },
-  /** Each member sends an update this x log10(members) times. */
+  /** Each member gossips an update this x log10(members) times, and at least ln(members) + 7 times. */
   retransmitMult: { default: 4, min: 1, max: 1000 },
   /** Part of each packet that is reserved for broadcasts of programs while there are any. */
   userShareRatio: { default: 0.25, min: 0, max: 1, isFraction: true },

@@ -71,7 +71,7 @@ export class SimNode {
   link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
   /** The logger of its Cluster. Set it before cluster(). */
   logger: Logger | undefined;
-  /** @internal While the event loop of its program is blocked: what waits for it. */
+  /** @internal The callbacks that are held back while the program's event loop is blocked; undefined when it is not. */
   backlog: (() => void)[] | undefined;
   /** Packets and streams of the current process. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
