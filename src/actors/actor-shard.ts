@@ -11,15 +11,16 @@ import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /**
- * A handoff waits this long for an alarm's handler, ms. Nobody waits for its result, and it runs again at the next owner.
- * A host whose probe of the store has hung for 4 s must still have its shards back within 5 s.
+ * A handoff waits this long for an alarm's handler, ms. Aborting the handler is harmless: no caller waits for its
+ * result, and the alarm runs again at the next owner. The time is short because a host whose probe of the store has
+ * hung for 4 s must still have its shards back within 5 s.
  */
 const ALARM_GRACE_MS = 500;
 
 /** What the shards of one host share. */
 export interface ActorHost extends MethodHost {
   readonly clock: ShardClock;
-  /** For methods. */
+  /** Limits the time of methods. */
   readonly deadline: Deadline;
   /** An id that no other run of a method in the cluster has. */
   nextRun(): string;
@@ -31,17 +32,20 @@ export type Answer = string | typeof REDIRECT;
 /** The unanswered calls of one key. */
 interface Mailbox {
   size: number;
-  /** The run of the method that has the turn. */
+  /** The run of the method that is executing for this key now. */
   run: Run | undefined;
-  /** The calls that wait for the turn, the oldest first. One that gets a refusal ends without it. */
+  /** The calls that wait for their turn, the oldest first. A call that is woken with a refusal ends without running. */
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
-  /** Of the latest call that has succeeded. */
+  /** The answer of the latest call that has succeeded. */
   answer: string | undefined;
-  /** Set while an alarm's handler has the turn. Ends its run without a change. */
+  /** Set while an alarm's handler is running for this key. Calling it ends that run without a change. */
   interrupt?: (() => void) | undefined;
 }
 
-/** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
+/**
+ * The actors of an open shard. The methods of one key run one at a time, and a method may run while the commit of the
+ * previous one is in flight.
+ */
 export class ActorShard {
   readonly states: States;
   readonly #host: ActorHost;
@@ -66,17 +70,20 @@ export class ActorShard {
     const refusal = this.#refusalOf(mailbox, key, request);
     if (refusal) return answerOf(refusal);
     const running = this.#run(mailbox, key, request);
-    // Most calls without a store have ended by now, and no other call has to find their mailbox.
+    // Without a store, most calls have already ended here, so their mailbox need not be stored for later calls.
     if (mailbox.size === 0) return mailbox.answer ?? running;
     if (!known) this.#mailboxes.set(key, mailbox);
     return running;
   }
 
-  /** Sends the waiting calls back, so that a handoff waits for one method of each key and not for its backlog. */
+  /**
+   * Redirects the waiting calls, so that a handoff waits only for the running method of each key, not for its backlog.
+   */
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
-      // An alarm that still reads its state has no `interrupt` yet.
+      // Look `interrupt` up only when the grace time ends, because an alarm that is still reading its state has none
+      // yet.
       const { run } = mailbox;
       if (run && this.#alarms && !this.#isClosed)
         this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.run === run && mailbox.interrupt?.());
@@ -107,7 +114,10 @@ export class ActorShard {
     );
   }
 
-  /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
+  /**
+   * Runs one call. It awaits only actual promises, so with a synchronous method and state in memory, the call completes
+   * synchronously.
+   */
   async #run(mailbox: Mailbox, key: string, request: Request): Promise<Answer> {
     const host = this.#host;
     const { definition, clock } = host;
@@ -139,14 +149,15 @@ export class ActorShard {
       run.session = session;
       const running = (isAlarm ? invokeAlarm : invoke)({ host, key, request, run }, stored);
       outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
-      // The handler was aborted, which is no failure of its own.
+      // The shard has closed and aborted the handler, so do not count this as a failure of the handler.
       if (outcome.failure && this.#isClosed) throw MOVED;
-      // A host that knows no alarms leaves the alarm behind when it deletes an actor.
+      // Also write when an alarm has no actor, to delete it: a host without alarm support leaves the alarm behind when
+      // it deletes an actor.
       if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
-      // The state cannot be read. Each waiting call would take a timeout of its own to find that out.
+      // The state cannot be read. Refuse the waiting calls now, or each would wait for its own timeout.
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
@@ -172,7 +183,7 @@ export class ActorShard {
   }
 }
 
-/** Throws a fault of the program. */
+/** Encodes a refusal as an answer, and rethrows any other error of the program. */
 function answerOf(error: unknown): Answer {
   if (error instanceof Refusal) return error === MOVED ? REDIRECT : encodeRefusal(error);
   if (isCallRefused(error)) return encodeCallRefused(error);

@@ -4,11 +4,15 @@ import type { ShardConflict } from '../index.ts';
 import { bytesOf, textOf } from '../util/bytes.ts';
 import type { StoredActor, StoredAlarm } from './store.ts';
 
-/** The most that a handoff can move. A write beyond it is refused, or a drain would lose the whole shard. */
+/**
+ * The largest shard that a handoff can move, bytes. A write beyond this size is refused, because a drain would
+ * otherwise lose the whole shard.
+ */
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * A packed shard is this line, then `key as JSON, tab, version, tab, state` for each actor. An alarm is such a line
- * too, whose key is in an array. A release without alarms takes it for an actor that nobody calls, and passes it on.
+ * A packed shard consists of this header line, followed by a line `key as JSON, tab, version, tab, state` for each
+ * actor. An alarm has a line of the same form, with its key wrapped in an array. A release without alarms treats that
+ * line as an actor that nobody calls, and passes it on.
  */
 export const HEADER = 'hearsay actors 1\n';
 /** The `version` in the line of an alarm. */
@@ -17,8 +21,8 @@ const NEWLINE = 10;
 const QUOTE = 34;
 
 /**
- * Keeps the actors of both copies. Where both have a key, the winner's stays and the other is reported. After
- * a common history a key that only the loser has may have been deleted, so it is reported too.
+ * Keeps the actors of both copies. Where both have a key, the winner's actor stays and the loser's is reported as lost.
+ * If the copies have a common history, a key that only the loser has may have been deleted, so it is reported too.
  */
 export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Uint8Array {
   const kept = unpack(winner);
@@ -50,12 +54,13 @@ export function unpack(packed: Uint8Array): Map<string, StoredActor> {
   for (const line of text.slice(HEADER.length).split('\n').slice(0, -1)) {
     const [keyJson = '', version, json = ''] = line.split('\t');
     const key: string | [string] = JSON.parse(keyJson);
-    // A substring would keep the text of the whole shard alive.
+    // Copy the JSON, because a substring would keep the text of the whole shard in memory.
     if (typeof key === 'string') actors.set(key, { version: Number(version), json: textOf(bytesOf(json)) });
     else alarms.push([key[0], JSON.parse(json)]);
   }
   for (const [key, alarm] of alarms) {
-    // A release without alarms may have deleted the actor, or kept the alarms of two copies, the winner's first.
+    // The shard may have passed through a release without alarms. That release may have deleted the alarm's actor, or
+    // kept the alarms of two merged copies, with the winner's first.
     const actor = actors.get(key);
     if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
   }

@@ -1,6 +1,6 @@
 /** The default of `timeoutMs`. It is below the 5 s that a handoff waits for a running call. */
 export const TIMEOUT_MS = 4000;
-/** The share of its time after which an operation is no longer sent, so that it fails with a known outcome. */
+/** The fraction of its timeout after which an operation is no longer sent, so that it fails with a known outcome. */
 export const SEND_WITHIN = 0.75;
 
 /** The state of one actor, as a store keeps it. */
@@ -33,8 +33,9 @@ export interface ActorStore {
    */
   commit(name: string, shard: number, token: number, changes: StateChanges, timeoutMs?: number): Promise<boolean>;
   /**
-   * Records `proposal` for the name unless a number is recorded, and returns the recorded one. Hosts that get
-   * different numbers have different databases. It also probes a store that has failed; without it, load() does.
+   * Records `proposal` for the name unless a number is recorded, and returns the recorded one. Hosts that get different
+   * numbers have different databases. It is also used to probe a store that has failed. If it is missing, load() is
+   * used for that.
    */
   identify?(name: string, proposal: number, timeoutMs?: number): Promise<number>;
 }

@@ -11,9 +11,14 @@ import { MOVED, Refusal } from './wire.ts';
  * unnoticed, and a method whose commit is refused cannot run again.
  */
 const TRUSTED_MS = 1000;
-/** A token that was taken is acquired at most this often, so that one side of a partition makes progress, ms. */
+/**
+ * A token that another host took is reacquired at most once per this interval, so that one side of a partition makes
+ * progress, ms.
+ */
 const CONTENDED_MS = 1000;
-/** A commit takes no further key once its states have this length, so that it ends well within `timeoutMs`. */
+/**
+ * No further key is added to a commit once its states have this total length, so that it ends well within `timeoutMs`.
+ */
 export const COMMIT_CHARACTERS = 4 * 1024 * 1024;
 
 export interface StoredShard {
@@ -21,13 +26,16 @@ export interface StoredShard {
   readonly id: number;
   readonly clock: ShardClock;
   readonly idleMs: number;
-  /** Aborts when the shard closes. It must not take the token back from its new owner then. */
+  /** Aborts when the shard closes. From then on, this host must not take the token back from the new owner. */
   readonly signal: AbortSignal;
   /** True while a call of this key has no answer, so its state may be uncommitted. */
   isBusy(key: string): boolean;
 }
 
-/** The states of a shard in a store. Its first call acquires the token, and so does the first after a failure. */
+/**
+ * The states of a shard in a store. The shard's first call acquires the fencing token, and so does the first call after
+ * a failure.
+ */
 export class StoredStates implements States {
   readonly #shard: StoredShard;
   #current: FencedSession | undefined;
@@ -76,7 +84,7 @@ export class StoredStates implements States {
 class Batch {
   readonly changes = new Map<string, StoredActor | undefined>();
   characters = 0;
-  /** Behind a full batch: when the last of its calls gives up. */
+  /** For a batch that is queued behind a full one: when the last of its calls gives up. */
   sendByMs: number | undefined;
   resolve!: () => void;
   reject!: (refusal: Refusal) => void;
@@ -94,7 +102,10 @@ interface Failure {
   readonly isUnknown?: boolean;
 }
 
-/** What is known while no other host acquires the shard. One commit runs at a time, and later calls share the next. */
+/**
+ * The cached states under one fencing token, valid until another host acquires the shard. One commit runs at a time,
+ * and later calls share the next commit.
+ */
 class FencedSession implements Session {
   readonly acquiredMs: number;
   /** When the token was last known to be current. */
@@ -164,7 +175,7 @@ class FencedSession implements Session {
 
   async #commitAll(): Promise<void> {
     this.#isCommitting = true;
-    // Calls that have arrived together join the first batch.
+    // Wait for the next turn of the event loop, so that calls which have arrived together join the first batch.
     await this.#shard.store.nextTurn();
     for (let batch = this.#waiting.shift(); batch; batch = this.#waiting.shift()) {
       const isLate = this.#shard.clock.now() > (batch.sendByMs ?? Number.POSITIVE_INFINITY);
@@ -193,8 +204,9 @@ class FencedSession implements Session {
   }
 
   /**
-   * Settles an unknown outcome. A new token keeps the first attempt from arriving late. If it is the next one, no
-   * other host has written since, and the same states can be written again.
+   * Resolves a commit with an unknown outcome. Acquiring a new token fences off the first attempt, in case it arrives
+   * late. If the new token directly follows ours, no other host has written since, and the same states can be written
+   * again.
    */
   async #commitAgain(changes: StateChanges): Promise<boolean> {
     const { store, id, signal } = this.#shard;

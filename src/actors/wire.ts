@@ -23,10 +23,10 @@ export interface Request {
   readonly chain: readonly Frame[];
 }
 
-/** The call of an alarm's handler. It is known by its identity, so no other member can make it. */
+/** The request that runs an alarm's handler. It is recognized by object identity, so no other member can send it. */
 export const ALARM: Request = { method: 'alarm', args: [], timeoutMs: 0, chain: [] };
 
-/** An outcome that hearsay reports, unlike an exception of the program, which travels as that of `answer`. */
+/** A failure that hearsay itself reports. An exception of the program travels as an exception of `answer` instead. */
 export class Refusal {
   readonly code: ErrorCode;
   readonly message: string;
@@ -37,7 +37,7 @@ export class Refusal {
   }
 }
 
-/** The shard has closed before the call began. The caller tries the next owner. */
+/** The refusal of a call whose shard has closed before the call began. The caller tries the next owner. */
 export const MOVED = new Refusal('ERR_SHARD_UNAVAILABLE', 'the call did not run: its shard has moved');
 
 export function describeCall(method: string, key: string): string {

@@ -4,7 +4,10 @@ import { printable } from '../util/printable.ts';
 import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
-/** Lines about members that say the same, in one second. When thousands join at once, the rest is counted. */
+/**
+ * Maximum number of log lines about members with the same message per second. When thousands join at once, the rest are
+ * only counted.
+ */
 const ALIKE_MAX = 20;
 const ALIKE_MS = 1000;
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
@@ -19,12 +22,12 @@ type Fields = Readonly<Record<string, unknown>>;
  * looked.
  */
 export class AgentLogbook implements AgentLog {
-  /** What is printed from now on. */
+  /** The lowest level that is printed. It can be changed at any time. */
   level: LogLevel;
   readonly #print: (line: LogLine) => void;
   readonly #lines: LogLine[] = [];
   readonly #followers = new Set<(line: LogLine) => void>();
-  /** Lines about members in this second, by their text. */
+  /** The number of lines about members in this second, by their text. */
   readonly #alike = new Map<string, number>();
 
   constructor(level: LogLevel, print: (line: LogLine) => void) {
@@ -48,10 +51,7 @@ export class AgentLogbook implements AgentLog {
     this.#write('error', fields, msg);
   }
 
-  /**
-   * The logger for the agent's Cluster. The agent says itself that it has started and that it is a member, in
-   * words of its own.
-   */
+  /** The logger for the agent's Cluster. The agent logs its own messages for its start and its own join. */
   ofCluster(): Logger {
     const write = (level: LogLevel) => (fields: object, msg: string) => {
       const { backend, member, cluster } = fields as Fields;
@@ -109,7 +109,7 @@ function isWithin(line: LogLine, level: LogLevel): boolean {
   return RANK[line.level] >= RANK[level];
 }
 
-/** With the fields of pino. */
+/** Formats a line as JSON, with the fields that pino uses. */
 export function jsonLine(line: LogLine): string {
   return JSON.stringify(line);
 }
@@ -138,7 +138,7 @@ export interface LogLine {
   readonly [field: string]: unknown;
 }
 
-/** What the agent wrote to its log. The last 512 lines are kept at level debug, whatever the agent prints. */
+/** What the agent wrote to its log. The last 512 lines are kept at level debug, whichever level the agent prints. */
 export interface AgentLog extends Logger {
   recent(level: LogLevel): readonly LogLine[];
   /** Calls `listener` for each new line; returns a function that ends this. */

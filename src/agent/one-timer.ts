@@ -1,13 +1,13 @@
 import type { Clock } from '../util/clock.ts';
 
-/** What is due within this time runs together, ms. */
+/** The resolution of the timers, ms. Timers that are due within the same tick run together. */
 const TICK_MS = 100;
-/** setTimeout() takes no more than about twice this. */
+/** The longest delay that is passed to setTimeout(), whose limit is about twice this. */
 const TIMER_MS_MAX = 2 ** 30;
 
 /**
- * The same clock, but all that waits on it shares one timer of the system. So ten thousand waiting requests
- * and thousands of checks cost an entry in a table each. They run up to 100 ms late.
+ * Wraps a clock so that all its timers share one system timer. Ten thousand waiting requests and thousands of checks
+ * then cost only a table entry each. Timers fire up to 100 ms late.
  */
 export function withOneTimer(clock: Clock): Clock {
   const due = new Map<number, Set<() => void>>();
@@ -22,7 +22,7 @@ export function withOneTimer(clock: Clock): Clock {
     cancelTimer = clock.after(Math.min(TIMER_MS_MAX, Math.max(0, waitMs)), run);
   };
   const run = (): void => {
-    // A timer may be a part of a ms early.
+    // Add 1 ms, because the system timer may fire a fraction of a ms early.
     const now = Math.floor((clock.now() + 1) / TICK_MS);
     timerTick = Number.POSITIVE_INFINITY;
     const ticks = [...due.keys()].filter((tick) => tick <= now).sort((a, b) => a - b);
@@ -43,7 +43,7 @@ export function withOneTimer(clock: Clock): Clock {
     after: (ms, task) => {
       const tick = Math.ceil((clock.now() + ms) / TICK_MS);
       const entries = due.get(tick) ?? new Set();
-      // Its own function, because the same task may wait twice.
+      // A new closure, because the same task may be scheduled twice.
       const entry = (): void => task();
       due.set(tick, entries.add(entry));
       plan(tick);

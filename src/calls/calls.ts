@@ -14,17 +14,18 @@ export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
 const REQUEST_COST_BYTES = 1024;
 /** Memory that all accepted links may hold. Above it the link that holds most is closed. */
 export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
-/** After a link could not be opened, requests to that member fail at once for this time, ms. */
+/** After a link could not be opened, requests to that member fail immediately for this many ms. */
 const REDIAL_MS = 50;
 /**
- * Messages and requests can also travel without a link. They are given back when their link has not opened, or no
- * message has moved, for this time, ms. A link that was silent for this time is verified first.
+ * Messages and requests can also travel without a link. They are handed back to the caller when their link has not
+ * opened, or no message has moved, for this many ms. A link that was silent for this long is verified before it is
+ * used.
  */
 const LINK_TIMEOUT_MS = 1000;
-/** A link that has not opened after this time is dialled anew, which is sooner than TCP's backoff, ms. */
+/** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
 const SWEEP_MS = 250;
-/** Least time between two warnings, ms. */
+/** The minimum time between two warnings, ms. */
 const WARNING_PAUSE_MS = 10_000;
 
 /** What calls need from their Cluster, or from the driver of an engine. */
@@ -54,9 +55,9 @@ export interface LinkStats {
 }
 
 /**
- * Requests and replies between members, over one link per caller and receiver. Messages have a second one, because
- * their receipts must not wait for the other program. A request runs at most once. Everything that one turn of the event
- * loop produces for a link leaves together, unless it is long.
+ * Requests and replies between members, over one link per pair of caller and receiver. Messages use a second link,
+ * because their receipts must not wait for the other program. A request runs at most once. Everything that one turn of
+ * the event loop produces for a link leaves together, unless it is long.
  */
 export class Calls {
   readonly #host: CallsPort;
@@ -81,7 +82,7 @@ export class Calls {
   /** Bytes that have arrived since the last flush. */
   #arrivedBytes = 0;
   #cancelSweep: (() => void) | undefined;
-  /** Why no more requests are taken. */
+  /** Once set, new requests fail with this reason. */
   #ending: string | undefined;
   #onQuiet: (() => void) | undefined;
 
@@ -121,7 +122,7 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
-    // In a long turn the other side would be idle until its end, and then this one.
+    // Flush early. Otherwise, in a long turn of the event loop, each side would be idle while the other works.
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
@@ -143,7 +144,7 @@ export class Calls {
     }
   }
 
-  /** A member is dead or has left. Replies of one that has left may still be on their way. */
+  /** Call this when a member is dead or has left. Replies of one that has left may still be on their way. */
   onGone(member: string, hasLeft: boolean): void {
     for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
       if (!hasLeft) this.#close(link, 'it was declared dead');
@@ -151,7 +152,9 @@ export class Calls {
     }
   }
 
-  /** Later messages and probes to this member get a new link. Those that are sent keep waiting on the old one. */
+  /**
+   * Later messages and probes to this member get a new link. Those that were already sent keep waiting on the old one.
+   */
   replaceLink(member: string): void {
     this.#forMessages.get(member)?.retire('the link is stalled');
   }
@@ -287,7 +290,7 @@ export class Calls {
   #onOpened(id: number, member: string, address: Address): void {
     const host = this.#host;
     if (id > 0) {
-      // We have closed it while the engine was handing it over.
+      // We closed the link while the engine was handing it over.
       host.drive([{ kind: 'close', id }]);
       return;
     }
@@ -383,7 +386,7 @@ export class Calls {
       }
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
-    // Nothing that begins on an idle link can time out sooner.
+    // A request that starts on an idle link cannot time out sooner than LINK_TIMEOUT_MS.
     const pauseMs = this.#current.every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
     this.#cancelSweep = this.#current.length > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
     this.#onQuiet?.();

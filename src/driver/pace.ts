@@ -7,8 +7,8 @@ interface Part {
 }
 
 /**
- * Divides long work so that it does not block a thread. Each pass of the event loop does one share of work,
- * and packets and timers are handled between two passes.
+ * Divides long work so that it does not block a thread. Each pass of the event loop does a limited amount of work, and
+ * packets and timers are handled between passes.
  */
 export class Pace {
   readonly #clock: Pick<Clock, 'soon'>;
@@ -29,7 +29,7 @@ export class Pace {
     if (!this.#isPausing) this.#work();
   }
 
-  /** Does the first turn of some work now, and each further one as a piece. */
+  /** Runs the first step of a SlicedTask now, and queues each further step like a piece of work from next(). */
   finish<T>(work: SlicedTask<T>, done: (result: T) => void): void {
     const step = work.next();
     if (step.done) done(step.value);

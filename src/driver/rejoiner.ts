@@ -5,11 +5,14 @@ import { ReturnNotices } from './return-notices.ts';
 import { type Seeds, SeedWatch } from './seed-watch.ts';
 
 /**
- * Failed members that are pinged at a time. Packets to addresses without a host fill the send buffer until
- * ARP gives up, and heartbeats need that buffer too.
+ * The maximum number of failed members that are pinged at a time. Packets to addresses without a host fill the send
+ * buffer until ARP gives up, and heartbeats need that buffer too.
  */
 export const SOUGHT_AT_ONCE = 32;
-/** The longest list of failed members takes this share of an interval, which is the shortest pause. */
+/**
+ * Pinging the longest possible list of failed members takes this fraction of an interval, which equals the shortest
+ * pause between rounds.
+ */
 const ROUND_SHARE = 0.75;
 /**
  * Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure.
@@ -22,7 +25,7 @@ const QUICK_ROUNDS = 120;
  * and notifies those that return that they were declared dead. It has no timer while idle.
  */
 export class Rejoiner {
-  /** undefined for a node without seeds. */
+  /** The watcher of the seeds; undefined for a node without seeds. */
   readonly seeds: SeedWatch | undefined;
   readonly #port: RejoinPort;
   readonly #failed = new FailedMembers();
@@ -32,9 +35,15 @@ export class Rejoiner {
   #cancelQuick: (() => void) | undefined;
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
-  /** When the members that are back since the last quick round had failed. Others may have come with them. */
+  /**
+   * The earliest failure time of the members that have returned since the last quick round. Other members may have
+   * returned with them.
+   */
   #absentSinceMs = Number.POSITIVE_INFINITY;
-  /** Our refutations at the last quick round. A new one hints that we were cut off, and wrong about others. */
+  /**
+   * Our refutation count at the last quick round. A new refutation suggests that we were cut off, and have wrongly
+   * declared others dead.
+   */
   #refutations = 0;
   #isStopped = false;
 
@@ -44,7 +53,7 @@ export class Rejoiner {
     this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
   }
 
-  /** False while no member has failed. Then onEvent() does not need joins. */
+  /** True while we remember a failed member. Otherwise onEvent() does not need to be given joins. */
   get hasFailed(): boolean {
     return this.#failed.size > 0;
   }
@@ -68,7 +77,10 @@ export class Rejoiner {
     this.#cancelQuick?.();
   }
 
-  /** We were alone, and have found a cluster. If we had lost one, nobody there may remember us to say so. */
+  /**
+   * Called when we were alone and have found a cluster through a seed. If we had lost contact with a cluster before,
+   * its members may have forgotten us and send no notice, so we notify ourselves.
+   */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
   }
@@ -89,7 +101,10 @@ export class Rejoiner {
     this.#planQuick();
   }
 
-  /** Quick rounds look for a few failed members. One that answers leads to all on its side of a partition. */
+  /**
+   * Plans the next quick round, which pings only a few failed members. One member that answers leads us to all members
+   * on its side of a partition.
+   */
   #planQuick(): void {
     const { clock, engine, intervalMs, prng } = this.#port;
     const pauseMs = Math.max(QUICK_MS, (clock.now() - this.#failedMs) / QUICK_ROUNDS);

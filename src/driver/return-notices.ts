@@ -1,6 +1,6 @@
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Members that return within this time are notified in one batch, ms. By then the others have them back too. */
+/** Members that return within this time are notified in one batch, ms. By then the others list them as alive too. */
 const HOLD_MS = 1000;
 /** About this many members notify each returned member, so that one notice arrives whatever the size of the cluster. */
 const TELLERS = 8;
@@ -32,7 +32,8 @@ export class ReturnNotices {
     const { name, extensions, layers } = engine.config;
     const isSelfBack = this.#returned.delete(name);
     const stayed = engine.aliveCount - this.#returned.size;
-    // The smaller side of a partition has declared the larger one dead too, but it is the one that was away.
+    // Send no notices when more members have returned than stayed. The smaller side of a partition has declared the
+    // larger one dead too, but the smaller side is the one that was away.
     const to = this.#returned.size > stayed ? [] : [...this.#returned].filter(() => prng.unit() * stayed < TELLERS);
     if (isSelfBack) to.push(name);
     this.#returned.clear();

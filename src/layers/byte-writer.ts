@@ -1,6 +1,6 @@
 import { assert } from '../util/assert.ts';
 
-/** Converts floats. A DataView per message would cost more than the message. */
+/** A shared DataView for converting floats. Creating one per message would cost more than the message. */
 const scratch = new DataView(new ArrayBuffer(8));
 
 /** Writes little-endian fields into a message whose length is known. */
@@ -41,7 +41,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes behind their length, u16: what ByteReader.text() reads. */
+  /** Writes bytes with a u16 length prefix, as ByteReader.text() reads them. */
   text(utf8: Uint8Array): this {
     return this.u16(utf8.length).bytes(utf8);
   }

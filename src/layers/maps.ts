@@ -5,11 +5,11 @@ import type { AnyCommand, Command } from './command.ts';
 
 /** Argument of the command `send`. */
 export interface MapUnicast {
-  /** '' for a note to this layer. */
+  /** The receiver's name, or '' for a note to this layer. */
   readonly to: string;
   readonly data: Uint8Array;
   readonly isReliable: boolean;
-  /** True when compressing it again would only take time. */
+  /** True when the message is already compressed, so that compressing it again would only take time. */
   readonly isDense: boolean;
 }
 
@@ -68,7 +68,7 @@ class Maps implements Layer {
       return;
     }
     const member = this.#port.find(to);
-    // It is no error when the member has left in the meantime: the next exchange uses another member.
+    // It does no harm when the member has left in the meantime: the next exchange uses another member.
     if (member === undefined) answer(new Error('not a member'));
     else {
       if (!this.#port.has(member)) this.#port.emit(Uint8Array.of(0, NOTE.noLayer), member);

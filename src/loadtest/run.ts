@@ -66,15 +66,16 @@ const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
- * Joins at the same time per thread. Each join waits for its own turns, and most of them for the node through which all
- * join.
+ * Maximum number of concurrent joins per thread. Each join waits for the turns of its own node, and most also wait for
+ * the one node through which all join.
  */
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal kills spare nodes so often, each time one for so many of the others. A smaller cluster has none,
- * because failed members count against the majority that confirms the next death.
+ * The rehearsal kills spare nodes REHEARSAL_KILLS times, each time one spare per NODES_PER_SPARE other nodes. A cluster
+ * with fewer nodes than that has no spares, because failed members count against the majority that confirms the next
+ * death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -132,7 +133,7 @@ class LoadFleet implements Stage {
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
-  /** Nodes that each kill of the rehearsal takes. They have the highest indexes. */
+  /** The number of spare nodes that each kill of the rehearsal stops. They have the highest indexes. */
   readonly #spares: number;
   #joinMs: number | undefined;
   #refutedMs: number | undefined;
@@ -291,9 +292,9 @@ class LoadFleet implements Stage {
   }
 
   /**
-   * Lets happen what will be measured, with few nodes, before the measurement. V8 compiles the code for a
-   * failure at the first failure. Here a few processes would do this for thousands of nodes at the same
-   * moment, which would distort the result.
+   * Warms up by running the measured failure with a few nodes first. V8 compiles the code for a failure at the first
+   * failure. Here a few processes would do this for thousands of nodes at the same moment, which would distort the
+   * result.
    */
   async #rehearse(): Promise<void> {
     this.#phase = 'rehearsing';
@@ -301,7 +302,7 @@ class LoadFleet implements Stage {
     if (scenario.rehearse) await scenario.rehearse(this);
     else for (let i = 0; i < REHEARSAL_KILLS; i++) await this.#killSpares(this.nodes + i * this.#spares);
     await this.#untilOnTime();
-    // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
+    // Gossip from the rehearsal continues for some seconds, and members become idle five periods after that.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
     this.#killedNodes.reset();
@@ -314,7 +315,10 @@ class LoadFleet implements Stage {
     await this.untilViews(REHEARSAL_MS_MAX);
   }
 
-  /** On a slow machine the backlog of one phase would otherwise be added to the next. */
+  /**
+   * Waits until timers fire on time again. On a slow machine the backlog of one phase would otherwise be added to the
+   * next.
+   */
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => {
       this.#resetCounters();

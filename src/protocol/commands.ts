@@ -78,7 +78,8 @@ export class Commands {
     this.#hasLeft = true;
     markLeaving(kernels.table);
     if (!this.#parts.nameClaim.isOurs) {
-      // The others know another process under our name. A leave message would remove that process.
+      // The other members know a different process under our name. A leave message would remove that process, so send
+      // none.
       this.#done(request, true, 'the others do not know this node');
       return request;
     }
@@ -131,7 +132,8 @@ export class Commands {
     const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
-    // The wrapping protects against replay only with keys. Without them the longest messages go plain.
+    // A layer's wrapping protects against replay only when there are keys. Without keys, a message that is too long
+    // with the wrapping is sent unwrapped.
     const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;
@@ -201,14 +203,14 @@ export class Commands {
     return request;
   }
 
-  /** A broadcast with a token was sent often enough, or a newer update has replaced it. */
+  /** Called when a broadcast with a token has been sent often enough, or a newer update has replaced it. */
   onFinished(token: number): void {
     const done = this.#awaited.get(token);
     this.#awaited.delete(token);
     done?.();
   }
 
-  /** When the last of the others has gone, nobody is left to hear what waits. */
+  /** Finishes the pending broadcasts when the last other member has gone, because nobody is left to receive them. */
   onMemberChange(): void {
     if (this.#awaited.size === 0 || this.#context.members.hasTargets) return;
     for (const token of [...this.#awaited.keys()]) this.onFinished(token);

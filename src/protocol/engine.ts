@@ -59,7 +59,10 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
-  /** The capability flags in the standing ack, 0 = there is none. */
+  /**
+   * The capability flags that are encoded in the standing ack (the prepared ack with which the offload answers pings),
+   * 0 = none.
+   */
   #ackExt = 0;
 
   /**
@@ -129,15 +132,15 @@ export class GossipEngine {
     this.#parts.inbox.add(nowMs, from, bytes);
   }
 
-  /** @internal The same for a datagram whose label and encryption the socket has removed. */
+  /** @internal Like addPacket(), for a datagram whose label and encryption the socket has removed. */
   addOpenedPacket(nowMs: number, from: Address, bytes: Uint8Array, content: Uint8Array): void {
     this.#advance(nowMs);
     this.#parts.inbox.add(nowMs, from, bytes, content);
   }
 
   /**
-   * Handles the datagrams from addPacket(), and acts on those that a socket has finished itself. Returns false when
-   * there is nothing to poll afterwards.
+   * Handles the datagrams from addPacket(), and acts on those that the socket has already processed on the fast path.
+   * Returns false when there is nothing to poll afterwards.
    */
   handleInbox(nowMs: number): boolean {
     this.#advance(nowMs);
@@ -199,20 +202,20 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that time. */
+  /** Called when `config.heartbeats` had no heartbeat from the successor by `dueMs`, or could not run then. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
     this.handleTimeout(nowMs);
   }
 
-  /** The watch connection to this member cannot be opened, again and again. */
+  /** Reports that the watch connection to this member has repeatedly failed to open. */
   handleWatchBlocked(nowMs: number, name: string): void {
     this.#advance(nowMs);
     this.#parts.watchTargets.onBlocked(nowMs, name);
   }
 
-  /** The system of this member has closed the watch connection, and has refused a new one. */
+  /** Reports that this member's operating system has closed the watch connection, and has refused a new one. */
   handleWatchRefused(nowMs: number, name: string): void {
     this.#advance(nowMs);
     const slot = this.#parts.members.find(bytesOf(name));
@@ -324,8 +327,8 @@ export class GossipEngine {
   }
 
   /**
-   * Announces that a failed member has left, so that members no longer try to reach it. Returns false when we do not
-   * know it as dead.
+   * Announces that a failed member has left, so that members no longer try to reach it. Returns false when its status
+   * is not `dead`.
    */
   giveUp(nowMs: number, name: string): boolean {
     this.#advance(nowMs);
@@ -371,7 +374,7 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
-  /** Other members wait for our timeouts up to this time. A driver of many engines handles those first. */
+  /** Until this time our timers are urgent: others wait for them. A driver of many engines serves those first. */
   get urgentUntilMs(): number {
     return this.#parts.timers.urgentUntilMs;
   }
@@ -381,7 +384,10 @@ export class GossipEngine {
     return this.#parts.fast?.leaders.isLeader === true || this.#parts.scope.isRelay;
   }
 
-  /** The member to which the driver should keep a watch connection. The same object while that holds. */
+  /**
+   * The member to which the driver should keep a watch connection. The same object is returned until the target
+   * changes.
+   */
   get watchTarget(): WatchTarget | undefined {
     return this.#parts.watchTargets.current;
   }
@@ -393,7 +399,7 @@ export class GossipEngine {
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {
       if (this.#nextEvent === 0) return undefined;
-      // A new array would not do: the garbage collector keeps all events of an old array, even an unused one.
+      // Clear the array instead of replacing it: an unused old-generation array would keep all its events alive.
       this.#events.length = 0;
       this.#nextEvent = 0;
       return undefined;
@@ -420,9 +426,7 @@ export class GossipEngine {
     return counts;
   }
 
-  /**
-   * Computed from the names of all living members. Nodes that see the same members have the same checksum.
-   */
+  /** A checksum of the names of all living members. Nodes that see the same members have the same checksum. */
   get checksum(): number {
     return this.#parts.members.nameDigest;
   }
@@ -585,7 +589,7 @@ export class GossipEngine {
 
   #advance(nowMs: number): void {
     const { timers } = this.#parts;
-    // Make the text only when it is needed: this runs several times per packet.
+    // Build the error text only on failure, because this check runs several times per packet.
     if (nowMs < timers.nowMs) assert(false, `time never goes back: ${nowMs} after ${timers.nowMs}`);
     assert(this.#hasStarted, 'start() comes first');
     timers.nowMs = nowMs;

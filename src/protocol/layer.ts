@@ -13,12 +13,9 @@ export interface Layer {
    * `limits.takesStrangers` the sender may be unknown; then its name is ''.
    */
   receive?(nowMs: number, from: MemberRef, body: Uint8Array, isReliable: boolean): void;
-  /** Something happened to a member. Called at most once per member and turn. */
+  /** Called when a member has changed, at most once per member and turn. */
   memberChanged?(nowMs: number, member: MemberRef, change: MemberChange): void;
-  /**
-   * Something happened to one member or more. Called at most once per turn, so it costs little in a join
-   * burst.
-   */
+  /** Called when one or more members have changed, at most once per turn, so it costs little in a join burst. */
   membersChanged?(nowMs: number): void;
   /** The part of our acks for this layer, at most limits.ackBytes. */
   ackPayload?(nowMs: number): Uint8Array | undefined;
@@ -28,8 +25,8 @@ export interface Layer {
    */
   plainAckPayload?(to: MemberRef): Uint8Array | undefined;
   /**
-   * A member answered a probe. `payload` is what its ack contained for this layer; it may be empty. With
-   * `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
+   * Called when a member has answered a probe. `payload` is what its ack contained for this layer; it may be empty.
+   * With `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
    */
   acked?(nowMs: number, member: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void;
   /** While nothing happens, the fast profile skips most probes. Return true to have this member probed. */
@@ -46,20 +43,20 @@ export interface Layer {
    * this method.
    */
   wrap?(nowMs: number, to: MemberRef, payload: Uint8Array): Uint8Array;
-  /** A message from wrap() was written to a stream. Calling `done` reports success to the program. */
+  /** Called when a message from wrap() was written to a stream. Calling `done` reports success to the program. */
   written?(nowMs: number, to: MemberRef, done: () => void): void;
   /**
-   * This member has got a broadcast for the first time, or sends one itself. `id` has eight characters, one
-   * for each byte. The layer must not change the payload.
+   * Called when this member receives a broadcast for the first time, or sends one itself. `id` has eight characters,
+   * one for each byte. The layer must not change the payload.
    */
   broadcastArrived?(nowMs: number, id: string, origin: string, payload: Uint8Array): void;
   /**
-   * A command of the program. Call `answer` once, now or later. An Error as answer makes the command fail.
+   * Handles a command from the program. Call `answer` once, now or later. An Error as answer makes the command fail.
    */
   command?(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void;
   /**
-   * @internal A member's heartbeats have another checksum than setChecksum() was given. Without a `member`: ours has
-   * changed, and our ring neighbour has none with this id.
+   * @internal Called when a member's heartbeats carry a different checksum from the one given to setChecksum().
+   * `member` is undefined when our checksum has changed and our ring neighbour has none with this id.
    */
   checksumDiffers?(id: number, member: MemberRef | undefined): void;
   /** When to call tick(); undefined = never. Read after each call into the layer. */
@@ -95,8 +92,8 @@ export interface LayerLimits {
   /** Longest part of an ack, at most ACK_BYTES_MAX together with all other layers. Default 0. */
   readonly ackBytes?: number | undefined;
   /**
-   * Also accepts messages from addresses without a known member. This is useful because only few members know
-   * one that has just joined. All these addresses together count as one member. Default false.
+   * Also accepts messages from addresses without a known member. This is useful because a member that has just joined
+   * is known to only a few others. All these addresses together count as one member. Default false.
    */
   readonly takesStrangers?: boolean | undefined;
 }
@@ -115,7 +112,10 @@ export interface LayerKind<Options = unknown> {
   readonly keepsToZone?: boolean;
   /** @internal Further bits that a member with this layer announces among its layers. */
   readonly abilities?: number;
-  /** @internal Counters of the engine from before there were layers. Only hearsay's own layers have them. */
+  /**
+   * @internal The deprecated counters in the engine's statistics that a layer maintains. Only hearsay's own layers have
+   * them.
+   */
   readonly deprecatedCounters?: {
     readonly received: 'averagesReceived' | 'stateMessagesReceived';
     readonly refused?: 'averagesRefused';
@@ -139,7 +139,9 @@ export interface SendOptions {
    * be lost.
    */
   readonly isReliable?: boolean | undefined;
-  /** Compression would not make it shorter, so a stream carries it as it is. Default false. */
+  /**
+   * True when compression would not make the message shorter, so that a stream carries it uncompressed. Default false.
+   */
   readonly isDense?: boolean | undefined;
   /** @internal For a reliable message: the rest of its body, which is not copied. Do not change it afterwards. */
   readonly tail?: Uint8Array | undefined;
@@ -198,8 +200,8 @@ export interface LayerView {
   /** The digest of the living members that we know. A second call within a second costs nothing. */
   digest(): MemberDigest;
   /**
-   * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If
-   * another member has one of these digests, it only has not received the latest update yet.
+   * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If another member
+   * has one of these digests, it is merely missing the latest updates.
    */
   digestsSince(ms: number): readonly MemberDigest[] | undefined;
   /** The last changes of members and the last broadcasts that we have received, the latest first. */
@@ -225,13 +227,13 @@ export interface ZoneView {
   relays(zone: string): MemberRef[];
   /** The name of a member's zone; '' if it has none. */
   zoneOf(member: MemberRef): string;
-  /** Zones that no member of ours reaches. The layer `zones` fills it. */
+  /** The zones that no member of our zone reaches. The layer `zones` fills this set. */
   readonly lost: Set<string>;
   /** Bytes that this member has sent to another zone, and received from there. */
   bytes(zone: string): { readonly sent: number; readonly received: number };
   /**
-   * Two u32 that depend on the names and incarnations of all living members, and on whether they are stalled.
-   * Two members with the same list have the same.
+   * Two u32 that depend on the names and incarnations of all living members, and on whether they are stalled. Two
+   * members with the same list have the same digest.
    */
   digest(): readonly [number, number];
   /** Exchanges the lists of members with a member. */
@@ -256,17 +258,21 @@ export interface LayerPort {
    */
   send(to: MemberRef, body: Uint8Array, options?: SendOptions): void;
   /**
-   * Sends a message to random members with this layer, a few in each gossip interval. It is sent so often
-   * that it reaches all of them if each receiver passes it on (by calling gossip() itself). Then calls
-   * `done`. `isPlain`: send it as a user message of memberlist, which the programs on all members get.
+   * Sends a message to random members with this layer, a few in each gossip interval. It is sent often enough that it
+   * reaches all of them if each receiver passes it on (by calling gossip() itself). Then calls `done`. `isPlain`: send
+   * it as a user message of memberlist, which the programs on all members get.
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Sends `firstHop` to the slice leaders, who pass it on by calling this without one. `secondHop` goes to
-   * the members of our slice that have maps, unless we send a first hop and do not lead.
+   * @internal Spreads a message in two hops. Its origin passes `firstHop`, which goes to the slice leaders, and each
+   * leader then calls this with `secondHop` alone. `secondHop` goes to the members of the caller's slice that have
+   * maps. The origin sends it only if it leads a slice itself.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
-  /** @internal Has ring neighbours compare the checksum of some state; undefined ends that. Both numbers are u32. */
+  /**
+   * @internal Sets the checksum of some state, which ring neighbours then compare. undefined removes it. Both numbers
+   * are u32.
+   */
   setChecksum(id: number, checksum: number | undefined): void;
   /** Up to `count` random living members with this layer, without ourselves. */
   sample(count: number): MemberRef[];
@@ -274,18 +280,21 @@ export interface LayerPort {
   members(): MemberRef[];
   /** The member with this name, if it is alive or suspected. */
   find(name: string): MemberRef | undefined;
-  /** True when we know the member with this name as dead or left. */
+  /** True when the member with this name has the status `dead` or `left`. */
   isGone(name: string): boolean;
   /** True when a member has this layer. */
   has(member: MemberRef): boolean;
   /** What we know of all members. */
   readonly view: LayerView;
   /**
-   * Passes a broadcast to the program. Returns false when it had already arrived, on this way or by gossip.
+   * Passes a broadcast to the program. Returns false when it had already arrived, through this method or by gossip.
    * `id` has eight characters, one for each byte.
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
-  /** @internal The same for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is passed on whole. */
+  /**
+   * @internal Like deliverBroadcast(), for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is
+   * passed on whole.
+   */
   deliverBatch?(id: string, origin: string, batch: Uint8Array): boolean;
   /** @internal True when the member reads batches. */
   readsBatches?(member: MemberRef): boolean;
@@ -303,7 +312,7 @@ export interface LayerPort {
    * the sender has proven its address: then the layer may keep `unknownSender` and send it anything.
    */
   vouch(unknownSender: MemberRef): void;
-  /** The layer has nothing more to do with this sender. */
+  /** Call this when the layer is done with a sender for which it called vouch(). */
   dismiss(unknownSender: MemberRef): void;
   /** Calls command() of another layer of this member. `answer` gets an Error when there is none. */
   callLayer(layer: string, command: string, args: unknown, answer: (value: unknown) => void): void;

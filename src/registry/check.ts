@@ -3,7 +3,9 @@ import { formatHostPort } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 
-/** A check fails when it throws or does not end in time. Then `signal` aborts. */
+/**
+ * A health check as a function. The check fails when the function throws or times out. At the timeout, `signal` aborts.
+ */
 export type CheckFunction = (signal: AbortSignal) => unknown;
 
 /**
@@ -32,8 +34,8 @@ const FIELDS = ['run', 'http', 'tcp', 'everyMs', 'timeoutMs'];
 const EVERY_MS = 5000;
 const TIMEOUT_MS = 2000;
 /**
- * A check that often changes between failing and passing needs several passes in a row before its instance is
- * offered again, but never more than this. With this many its failures are forgotten.
+ * A flapping check needs several consecutive passes before its instance returns to the rotation, at most this many.
+ * This many passes also clear its history of failures.
  */
 const PASSES_MAX = 32;
 
@@ -100,7 +102,7 @@ export class Checker {
   #isPassing = true;
   #isEnded = false;
   #passes = 0;
-  /** Number of recent failures after it had worked. */
+  /** How often the check has recently gone from passing to failing. */
   #relapses = 0;
   /** Why the last run failed; '' when it passed. */
   problem = '';
@@ -155,7 +157,7 @@ export class Checker {
           forget();
           resolve(problem);
         };
-        // In an async function, so that an error that is thrown at once is handled like a rejection.
+        // Wrap the call in an async function, so that a synchronous exception is handled like a rejection.
         (async () => run(late.signal))().then(
           () => finish(''),
           (error: unknown) => finish((error instanceof Error && error.message) || String(error) || 'it threw'),

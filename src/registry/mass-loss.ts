@@ -13,9 +13,11 @@ export interface MassLossOptions {
   readonly keepMs?: number | undefined;
 }
 
-/** Smaller clusters can lose half of their members for ordinary reasons. */
+/**
+ * The minimum cluster size for this protection. Smaller clusters can lose half of their members for ordinary reasons.
+ */
 const MEMBERS_MIN = 10;
-/** At least this many lost members must not have the failed service. */
+/** Minimum number of lost members that do not run the failed service. */
 const OTHERS_MIN = 3;
 
 interface Loss {
@@ -33,9 +35,9 @@ export interface MassLossPort {
   servicesOf(member: string): Iterable<string>;
   /** The instances of this dead member stay in the rotation. */
   keep(member: RegistryMember): void;
-  /** They leave it. */
+  /** The instances of this member leave the rotation. */
   drop(member: string): void;
-  /** The protection begins, because this many members are lost or do not answer. */
+  /** Called when the protection begins. `count` is the number of members that are lost or do not answer. */
   began(count: number, keepMs: number): void;
 }
 
@@ -48,12 +50,12 @@ export class MassLossGuard {
   readonly #options: Resolved<MassLossOptions>;
   readonly #port: MassLossPort;
   readonly #check: IsolationCheck;
-  /** Without this node. */
+  /** The names of the live members, without this node. */
   readonly #live = new Set<string>();
   readonly #lost = new Map<string, Loss>();
   /** The lost members whose instances are still offered. */
   readonly #kept = new Set<string>();
-  /** The check goes through all members, so it is done only after a certain number of losses. */
+  /** The loss count at which the next check runs. The check scans all members, so it does not run for every loss. */
   #lookAt = 0;
   /** Ends the protection's timer; undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
@@ -94,7 +96,7 @@ export class MassLossGuard {
   noteDead(member: RegistryMember): void {
     const { name } = member;
     const nowMs = this.#port.clock.now();
-    // Such a death says nothing about our own network.
+    // A crash or a confirmed death says nothing about our own network.
     if (member.crashed || member.isConfirmed) this.noteLeft(name);
     else if (this.#live.delete(name)) {
       this.#lost.set(name, { member, atMs: nowMs });
@@ -161,7 +163,10 @@ export class MassLossGuard {
     this.#port.began(count, keepMs);
   }
 
-  /** Ends the protection when so many members are back that the remaining ones must really be gone. */
+  /**
+   * Ends the protection once enough members are back to show that our network works, so that the others must really be
+   * gone.
+   */
   #endIfOver(): void {
     if (this.#cancelEnd && !this.#isCutOff && !this.#isMany(this.#lost.size, this.#live.size)) this.#end();
   }
@@ -191,7 +196,7 @@ export class MassLossGuard {
     const remoteMembers = this.#port.remoteMembers();
     const near = [...this.#live].filter((name) => !remoteMembers.has(name));
     const length = Math.min(count, near.length);
-    // Each node starts elsewhere, so that not all ping the same members.
+    // Each node starts at a different offset, so that they do not all ping the same members.
     const start = Math.floor(this.#port.clock.now());
     return Array.from(
       { length },
@@ -199,7 +204,7 @@ export class MassLossGuard {
     );
   }
 
-  /** `live` are others; this node counts as live too. */
+  /** `live` excludes this node, which is added here. */
   #isMany(lost: number, live: number): boolean {
     return lost > (lost + live + 1) * this.#options.share;
   }

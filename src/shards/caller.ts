@@ -11,17 +11,17 @@ import { decodeThrown, remoteError } from './remote-error.ts';
 /** Memory limit for the unfinished calls of one name, and the overhead counted per call, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
 const CALL_COST_BYTES = 1024;
-/** A call follows this many hints at once. Then it pauses before each try, for twice as long each time. */
+/** A call follows this many redirect hints without delay. Further tries back off exponentially in this range, ms. */
 const QUICK_TRIES = 2;
 const PAUSE_MIN_MS = 5;
 const PAUSE_MAX_MS = 100;
-/** Every nth try goes to the target, in case the hints form a cycle. */
+/** Every nth try ignores the hints and goes to the host that should own the shard, in case the hints form a cycle. */
 const TARGET_TRY = 6;
 
 export interface CallSettings {
   /** 0 is no timeout. */
   readonly timeoutMs: number;
-  /** As JSON. */
+  /** The call's headers, encoded as JSON. */
   readonly headers: Uint8Array | undefined;
   readonly signal: AbortSignal | undefined;
   readonly hooks: CallHooks | undefined;
@@ -32,7 +32,7 @@ interface Call {
   readonly beganMs: number;
   readonly key: string;
   readonly body: Uint8Array;
-  /** Set for a call from an `answer` that a handoff waits for. */
+  /** Set for a nested call: one that is made by an `answer` for which a handoff is waiting. */
   readonly priority: number | undefined;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: Error) => void;

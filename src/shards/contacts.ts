@@ -3,14 +3,14 @@ import type { ShardsPort } from './port.ts';
 
 /** Longest time between two checks of the leases, ms. */
 const TICK_MS = 200;
-/** A lease with less time left was not renewed as usual, ms. */
+/** A lease with less time left than this has missed its regular renewal, ms. */
 const OVERDUE_MS = 750;
 
 export const NOBODY: readonly Quorum[] = [];
 
 /** A lease, as Contacts sees it. */
 export interface Holder {
-  /** Who has to confirm probes. The same array while that does not change. */
+  /** The members that must confirm probes. Returns the same array until they change. */
   quorums(): readonly Quorum[];
   /** Checks the lease. Returns when it runs out. */
   tick(): number;
@@ -22,7 +22,7 @@ export interface Holder {
  */
 export class Contacts {
   readonly #port: ShardsPort;
-  /** With the quorums that the engine knows. */
+  /** Each lease, with the quorums that were last sent to the engine for it. */
   readonly #holders = new Map<Holder, readonly Quorum[]>();
   #confirmations = new Map<string, Confirmation>();
   #cancelTick: (() => void) | undefined;
@@ -44,7 +44,7 @@ export class Contacts {
     return this.#confirmations.get(member)?.sentMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Tells the engine whom to probe, if that has changed or with `isForced`. */
+  /** Tells the engine which members to probe. Does so only if that list has changed, or if `isForced` is set. */
   update(isForced = false): void {
     let hasChanged = isForced;
     for (const [holder, known] of this.#holders) {
@@ -74,7 +74,8 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // A delayed request distorts the engine's estimate of our clock, and each new request lets it correct that.
+    // When a lease is overdue, force a new request to the engine. A delayed request distorts the engine's estimate of
+    // our clock, and each new request lets it correct that estimate.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

@@ -23,7 +23,7 @@ const FAILURES_MAX = 3;
 /** A job that has run for this long resets its count of consecutive failures, ms. */
 const JOB_WORKED_MS = 300_000;
 
-/** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
+/** The callbacks of a host. With `isJob`, the promise of `gain` settles when the job ends, not when the shard opens. */
 export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
   Resolved<Pick<FencedOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
 
@@ -39,15 +39,15 @@ export interface CopyPort {
 class Batch {
   running = 0;
   onIdle: (() => void) | undefined;
-  /** `lose` does not wait for them, so their effects may be missing in the state. */
+  /** The wait for these calls has timed out. `lose` runs anyway, so the state may lack their effects. */
   isCutOff = false;
 }
 
-/** The time between one `gain` and its `lose`. */
+/** One open period of a copy, from a `gain` to its `lose`. */
 interface Activation {
   readonly abort: AbortController;
   value: unknown;
-  /** New calls join this one. */
+  /** The batch that new calls join. */
   batch: Batch;
   hasAnswered: boolean;
   /** Set while a handoff waits for running calls (see Nesting). */
@@ -60,22 +60,27 @@ export class Copy {
   epoch: Epoch;
   lineage: Lineage;
   phase: ShardPhase = 'packed';
-  /** Only while it is not open. */
+  /** The serialized state. It is set only while the copy is not open. */
   state: Uint8Array | undefined;
   activation: Activation | undefined;
-  /** Another host may serve the shard, so the copy is in doubt, or will be when it is closed. */
+  /** True when another host may be serving the shard. The copy is then in doubt, or will be once it is closed. */
   isSuspended = false;
-  /** For a copy in doubt: the host at which a survey has found another. */
+  /** For a copy in doubt: the host at which a survey has found another copy. */
   rival: Host | undefined;
-  /** For a copy that this host has created empty: the hosts that it asked, and when, ms since 1970. */
+  /**
+   * Set for a copy that this host has created empty: the hosts that it surveyed beforehand, and the time, ms since
+   * 1970.
+   */
   creation: { readonly view: View; readonly at: number } | undefined;
-  /** A task is working on it. */
+  /** True while a task has exclusive access to the copy. */
   isBusy = false;
   /** `lose` has failed, so the copy goes on without its state. */
   isStateLost = false;
-  /** `gain` has just failed, and is not repeated yet. */
+  /** `gain` has just failed, and the retry is not due yet. */
   isResting = false;
-  /** Hosts that have refused it. It is then not offered for a while; `stays` counts those backoffs. */
+  /**
+   * Hosts that have refused the copy. `isStaying` is set during the backoff that follows, and `stays` counts backoffs.
+   */
   refusedBy: readonly string[] = [];
   isStaying = false;
   stays = 0;
@@ -87,7 +92,7 @@ export class Copy {
     this.state = state;
   }
 
-  /** Ends a doubt. */
+  /** Takes the copy out of doubt, with a new epoch. */
   revive(epoch: Epoch): void {
     this.epoch = epoch;
     this.phase = 'packed';
@@ -104,7 +109,7 @@ export class Copy {
 
 /** The copies of a host. Only this class calls the callbacks of the program. */
 export class Copies {
-  /** The shards that this host does not claim yet. */
+  /** The shards that this host will not claim again until their retry delay has passed. */
   readonly abandoned = new Set<number>();
   /** Failures of `gain` or of the job in a row. */
   failures = 0;
@@ -151,12 +156,15 @@ export class Copies {
     return this.#copies.get(copy.id) === copy;
   }
 
-  /** If two surveys see the same version, the shard has not passed through this host between them. */
+  /**
+   * Returns the shard's change counter on this host. If two surveys see the same version, the shard has not passed
+   * through this host between them.
+   */
   version(id: number): number {
     return this.#versions.get(id) ?? 0;
   }
 
-  /** Adds a copy, or notes that it has taken in another. */
+  /** Adds a copy, or records that another copy was merged into it. */
   put(copy: Copy): void {
     this.#copies.set(copy.id, copy);
     this.#changed(copy.id);
@@ -169,7 +177,7 @@ export class Copies {
     copy.activation?.abort.abort();
   }
 
-  /** Removes a copy whose state goes nowhere. */
+  /** Removes a copy without handing its state to another host. */
   drop(copy: Copy, reason: ShardLoss['reason']): void {
     if (!this.has(copy)) return;
     this.remove(copy);
@@ -209,7 +217,7 @@ export class Copies {
     this.onChange(copy.id);
   }
 
-  /** The copy has met another, which may have taken its fencing token. */
+  /** Called when a second copy of the shard has turned up, whose host may have acquired the fencing token. */
   distrust({ phase, activation }: Copy): void {
     if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
@@ -224,7 +232,7 @@ export class Copies {
     });
   }
 
-  /** Runs a task, beside which nothing else changes the copy. */
+  /** Runs a task with exclusive access to the copy. */
   async work<T>(copy: Copy, task: () => Promise<T>): Promise<T> {
     copy.isBusy = true;
     const result = await task();
@@ -257,7 +265,7 @@ export class Copies {
     };
     copy.phase = 'opening';
     copy.activation = activation;
-    // Actors hold their calls instead, and run nothing in the background.
+    // Actors need no guard on the signal: their calls are held instead, and they run nothing in the background.
     if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
@@ -286,8 +294,9 @@ export class Copies {
   }
 
   /**
-   * Waits for the running calls of a shard that is handed over. The calls that these make cannot be
-   * recognized, so the shard stays open until they have ended. Then it admits only nested calls.
+   * Waits for the running calls of a shard that is handed over. The calls that were running before the handoff are not
+   * tracked, so their nested calls cannot be recognized. The shard therefore admits all calls until those have ended,
+   * and afterwards only nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {
     const activation = copy.activation as Activation;
@@ -372,7 +381,7 @@ export class Copies {
   }
 
   #run({ value }: Activation, from: string, { key, data: given, headers }: ParsedCall): unknown {
-    // It is bytes unless the host has ACTOR_HOOKS.
+    // The answer is bytes, unless the host has ACTOR_HOOKS.
     const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;
@@ -382,12 +391,12 @@ export class Copies {
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
   }
 
-  /** A simulated process has crashed, and its callbacks live on. */
+  /** For the crash of a simulated process, whose callbacks would otherwise keep running. */
   abortAll(): void {
     for (const { activation } of this.all()) activation?.abort.abort();
   }
 
-  /** The cluster has stopped. */
+  /** Called when the cluster has stopped. */
   stop(): void {
     for (const copy of this.all()) this.remove(copy);
     this.losses.report();
@@ -405,7 +414,7 @@ export class Copies {
     });
   }
 
-  /** Resolves when a job has ended. One that fails before it is aborted is started again. */
+  /** Resolves when a job has ended. A job that fails before it is aborted is started again. */
   async #watch(copy: Copy, job: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
     const { clock } = this.#context;
     const beganMs = clock.now();

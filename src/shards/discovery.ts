@@ -1,12 +1,12 @@
 import type { View } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
 
-/** Comparisons of the map at a time. */
+/** Maximum number of members with which the map of hosts is compared at the same time. */
 const COMPARISONS_MAX = 32;
 
 /**
- * Makes sure that a first claim overlooks no host. A sample of members is not enough, because all of them may
- * be newcomers. All names share one instance.
+ * Makes sure that a host's first claim overlooks no other host, by comparing the map of hosts with every member. A
+ * sample of members is not enough, because all of them may be newcomers. All sets of shards share one instance.
  */
 export class Discovery {
   readonly #port: ShardsPort;
@@ -19,8 +19,8 @@ export class Discovery {
   }
 
   /**
-   * The living members that may have the map of hosts and were not compared with yet, apart from the hosts of
-   * `view`, which a survey asks. It starts these comparisons.
+   * Returns the living members that may have the map of hosts and have not been compared with yet, and starts those
+   * comparisons. The hosts of `view` are left out, because a survey asks them.
    */
   unheard(view: View): readonly string[] {
     const port = this.#port;

@@ -8,12 +8,15 @@ const CHECK_MS = 1000;
 /** The deadlines and the result of a host's drain. */
 export class Drain {
   readonly result: Promise<Drained>;
-  /** The remaining shards are discarded. */
+  /** The drain has timed out, so the remaining shards are discarded. */
   isOverdue = false;
   end!: () => void;
   readonly #context: Context;
   readonly #onOverdue: () => void;
-  /** The number of checks since the last progress. It is not a time, so that a pause of this process does not count. */
+  /**
+   * The number of checks since the last progress. Checks are counted instead of time, so that a pause of this process
+   * does not count as a stall.
+   */
   #idleChecks = 0;
   #cancelCheck: (() => void) | undefined;
 

@@ -14,10 +14,13 @@ import type { ShardsStatus } from './types.ts';
 export const NAME_PATTERN = /^[\w.:/-]{1,128}$/;
 /** Maximum number of names that one member opens. */
 export const SHARD_NAMES_MAX = 1024;
-/** How long an overview waits for the first comparison, ms. */
+/** How long an overview waits for the first synchronization of the map of hosts, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
-/** The handlers of a member that has opened no shards. It notifies hosts that an old record of its name is void. */
+/**
+ * The handlers of a member that has opened no shards. Its reply tells hosts that any host record left by an earlier
+ * process of the same name is obsolete.
+ */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
 }
@@ -27,7 +30,10 @@ export class Groups {
   readonly all = new Map<string, Group>();
   readonly #port: ShardsPort;
   readonly #shared: SharedByHosts;
-  /** Names that only overviews have asked for. They remember hosts whose records the map has dropped. */
+  /**
+   * The groups that were created only for an overview. They are kept because they remember hosts whose records the map
+   * has dropped.
+   */
   readonly #observed = new Map<string, Group>();
   #sync: Promise<unknown> | undefined;
 

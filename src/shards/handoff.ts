@@ -13,13 +13,16 @@ const REFUSALS_MS = 3000;
 const STAY_MAX_MS = 60_000;
 /** A handoff that has waited this long for running calls frees its slot for another, ms. */
 const SLOW_CALLS_MS = 250;
-/** A drain gives up an offer after this much silence, ms, plus the time for its bytes on a slow link. */
+/**
+ * A drain gives up an offer when the receiver has been silent for this long, ms, plus the time that the offer's bytes
+ * take on a slow link.
+ */
 const SILENCE_MS = 5000;
 const SLOW_BYTES_PER_MS = 1000;
 
 /** What handoffs need from their host. */
 export interface HandoffPort {
-  /** `isForAll`: any copy may have to go elsewhere now. */
+  /** Schedules a pass of the host. With `isForAll`, the destination of any copy may have changed. */
   wake(isForAll: boolean): void;
   onHandedOver(id: number, receiver: string): void;
 }
@@ -49,7 +52,7 @@ export class Handoffs {
   /** Queues a copy that should be elsewhere. Returns false when it stays. */
   enqueue(copy: Copy): boolean {
     const receiver = this.#route(copy);
-    // Nobody can open it now, so the receiver keeps it until a claim does.
+    // Without a quorum nobody can open the copy, so the receiver keeps it in doubt until a claim revives it.
     if (receiver?.condition === CONDITION.noQuorum && this.#context.isDraining) this.#copies.suspend(copy);
     (copy.phase === 'doubt' ? receiver?.doubtQueue : receiver?.queue)?.push(copy);
     return receiver !== undefined;
@@ -87,7 +90,7 @@ export class Handoffs {
     return isWanted && receiver.checkReady() ? receiver.queue.pop() : undefined;
   }
 
-  /** Where a copy goes next. One that was closed for its handoff does not count as packed. */
+  /** The next receiver of a copy. A copy that was closed for this handoff does not count as packed. */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;
     if (copy.isStaying || (copy.isSuspended && copy.phase !== 'doubt')) return undefined;
@@ -95,13 +98,13 @@ export class Handoffs {
     if (copy.phase === 'doubt') return this.#receiverOf(copy.rival && hosts.view.host(copy.rival.name));
     const receiver =
       isPacked && this.#copies.isFailing ? this.#successor(copy) : this.#receiverOf(hosts.view.target(copy.id));
-    // An open shard serves while it waits for its receiver, and a closed one would not.
+    // An open shard keeps serving while it waits for its receiver. A packed one would be unavailable meanwhile.
     if (!receiver || !isPacked || receiver.condition === CONDITION.good) return receiver;
     receiver.checkReady();
     return undefined;
   }
 
-  /** The first of the hosts in the best condition that have not turned this copy down. */
+  /** Among the hosts that have not refused this copy, the highest-ranked one in the best condition. */
   #successor({ id, refusedBy }: Copy): Receiver | undefined {
     const { view } = this.#context.hosts;
     let best: Receiver | undefined;
@@ -145,7 +148,7 @@ export class Handoffs {
     this.#port.onHandedOver(copy.id, receiver.host.name);
   }
 
-  /** Offers a closed copy until the receiver has accepted it, or is given up. */
+  /** Offers a closed copy until the receiver accepts it or the handoff is abandoned. */
   async #deliver(copy: Copy, receiver: Receiver, wasPacked: boolean): Promise<boolean> {
     const context = this.#context;
     const copies = this.#copies;
@@ -158,7 +161,8 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
-      // The rival may be offering its copy to this host, which refuses that for as long as this one is busy.
+      // Stop retrying: the other host may be offering its own copy to us, and we refuse that offer while our copy is
+      // busy.
       else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
@@ -179,7 +183,7 @@ export class Handoffs {
     this.#copies.keep(copy, mustLeave ? RETRY_MS : Math.min(STAY_MAX_MS, RETRY_MS * 2 ** copy.stays++));
   }
 
-  /** Returns false when the shard stays here. */
+  /** Checks that the copy's state is small enough for a handoff. Returns false when the shard has to stay here. */
   #checkSize(copy: Copy): boolean {
     const context = this.#context;
     const length = copy.state?.length ?? 0;
@@ -195,8 +199,8 @@ export class Handoffs {
   }
 
   /**
-   * An offer that may have arrived is repeated until that process replies. Resolves with undefined when it is
-   * given up without a reply, because then only a claim can tell who has the shard.
+   * Offers a copy. An offer that may have arrived is repeated until the receiving process replies. Resolves with
+   * undefined when it is given up without a reply, because then only a claim can tell who has the shard.
    */
   async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;

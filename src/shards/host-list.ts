@@ -4,19 +4,19 @@ import type { HostLosses } from './types.ts';
 
 /** A host that is gone is remembered for this long, ms. It is also the highest `takeoverMs`. */
 export const TAKEOVER_MS_MAX = 3_600_000;
-/** Maximum number of them that are remembered after the map has dropped their records. */
+/** Maximum number of departed hosts that are remembered after the map has dropped their records. */
 const DEPARTURES_MAX = 1024;
 
 /** A host that is no longer living. */
 export interface Departure {
   readonly host: Host;
   readonly atMs: number;
-  /** The hosts just before; undefined when this member has never seen it alive. */
+  /** The hosts just before the departure; undefined when this member has never seen the departed host alive. */
   readonly before: readonly Host[] | undefined;
   readonly hasEnded: boolean;
 }
 
-/** The records that a member has heard for one name. */
+/** The host records that this member has received for one named set of shards. */
 export class HostList {
   onChange: (() => void) | undefined;
   readonly #name: string;
@@ -40,7 +40,7 @@ export class HostList {
     return this.#changedMs;
   }
 
-  /** The same object until the hosts change. */
+  /** The current view. It is the same object until the hosts change. */
   get view(): View {
     if (this.#isStale) this.#refresh();
     return this.#view;
@@ -53,19 +53,23 @@ export class HostList {
     return [...this.#departures.values()].filter(({ atMs }) => atMs >= sinceMs);
   }
 
-  /** The latest loss of each host. A new process of that name does not erase it. */
+  /** The latest loss of state of each host. It is kept even when a new process takes the host's name. */
   get losses(): HostLosses[] {
     return [...this.#losses.values()];
   }
 
-  /** `isFirstHand`: the running process has just sent it, so it wins even if its clock went back. */
+  /**
+   * Stores a host's record if it is newer. With `isFirstHand`, the record comes directly from the running process, so
+   * it wins even if that machine's clock went back.
+   */
   learn(member: string, record: HostRecord, isFirstHand: boolean): void {
     const known = this.#records.get(member);
     if (member === this.#port.node && !isFirstHand) return;
     if (!known && record.stage === STAGE.caller) return;
     if (known?.life === record.life) {
       const order = record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0);
-      // An earlier release passes records on without the fields that it does not know.
+      // Of two equally new records, prefer the one with more fields: an earlier release drops the fields that it does
+      // not know when it passes a record on.
       if ((order || Object.keys(record).length - Object.keys(known).length) <= 0) return;
     } else if (known && !isFirstHand) {
       const bootId = this.#port.member(member)?.bootId;
@@ -82,7 +86,7 @@ export class HostList {
       if (this.#port.member(host.name)) this.learn(host.name, recordOf(host) as HostRecord, false);
   }
 
-  /** The hosts for a member whose view has this digest: none when it is ours. */
+  /** The hosts to send to a member whose view has this digest. Empty when the digest equals ours. */
   differingFrom(digest: number): readonly Host[] {
     return digest === this.view.digest ? [] : this.view.all;
   }
@@ -95,7 +99,7 @@ export class HostList {
     this.#changed();
   }
 
-  /** True when this process will not come back, or is forgotten. */
+  /** True when the process with this boot id will not come back, or has been forgotten. */
   hasEnded(member: string, bootId: number): boolean {
     if (this.#isStale) this.#refresh();
     return this.#records.get(member)?.life !== bootId || this.#departures.get(member)?.hasEnded === true;
@@ -118,7 +122,7 @@ export class HostList {
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
     const view = new View(living);
-    // The digest covers only the fields that all releases know.
+    // Compare the fields too, because the digest covers only those that all releases know.
     const differs = (host: Host, i: number): boolean =>
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
@@ -136,7 +140,7 @@ export class HostList {
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
     this.#departures.set(name, { ...known, host, hasEnded });
-    // A record stays as long as the map keeps it, because the map does not report it again.
+    // Never forget a record that the map still has, because the map would not report it again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
     if (isOld && !port.map.read(name, this.#name))
       for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);

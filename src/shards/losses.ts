@@ -2,7 +2,7 @@ import type { Context } from './context.ts';
 import { STAGE } from './hosts.ts';
 import type { ShardLoss } from './types.ts';
 
-/** Losses are collected for this long, so that one warning has their number, ms. */
+/** Losses are collected for this long, so that a single warning reports their total, ms. */
 const COLLECT_MS = 1000;
 
 const EXPLANATIONS: Readonly<Record<ShardLoss['reason'], string>> = {
@@ -24,7 +24,7 @@ export class Losses {
   add({ id, reason }: ShardLoss, actors = 0): void {
     const context = this.#context;
     context.counters.statesLost++;
-    // A drain reports once, at its end.
+    // The timer does not report during a drain, because a drain reports all its losses once, at its end.
     if (this.#unreported.size === 0)
       context.after(COLLECT_MS, () => context.record.stage !== STAGE.draining && this.report());
     const lost = this.#unreported.get(reason) ?? { ids: [], actors: 0 };

@@ -3,19 +3,22 @@ import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
 import type { Epoch } from './lineage.ts';
 
-/** Calls wait this long for a confirmation, ms. */
+/** How long calls are held while the host checks whether it has missed a claim, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
-/** The low digits of a generation come from its claimant, so the sides of a partition use different ones. */
+/** The low digits of a generation are a hash of its claimant, so the sides of a partition use different ones. */
 const GENERATION_STEP = 65_536;
-/** The high digits are a hybrid logical clock with this resolution, ms. It orders hosts that never met. */
+/**
+ * The high digits of a generation are a hybrid logical clock with this resolution, ms. It orders the generations of
+ * hosts that have never met.
+ */
 const GENERATION_MS = 100;
 
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Grows with each claim and each handoff. The claimant's digits are halved to leave room for the moves, which
- * keeps the token a safe integer.
+ * Derives a fencing token from an epoch. The token grows with each claim and each handoff. The claimant's digits are
+ * halved to leave room for the moves, which keeps the token a safe integer.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
@@ -47,28 +50,28 @@ export class Presence {
     lease.onLapse = (renewedMs) => this.#onLapse(renewedMs);
   }
 
-  /** The host may answer calls and take shards. */
+  /** True when the host may answer calls and take shards. */
   get isConfirmed(): boolean {
     return this.#lease.isValid && this.#isConfirmed;
   }
 
-  /** It is not decided yet whether the open copies stay open. */
+  /** True while calls are held, because it is not decided yet whether the open copies stay open. */
   get isHolding(): boolean {
     return !this.isConfirmed && this.#hold !== undefined;
   }
 
-  /** Only while it `isHolding`. */
+  /** Calls `run` once it is decided whether the open copies stay open. Use it only while `isHolding` is true. */
   whenDecided(run: () => void): void {
     this.#hold?.waiting.push(run);
   }
 
-  /** Another host has named its generation. */
+  /** Records the generation that another host has reported. */
   learn(generation: number): void {
     if (this.isConfirmed || this.lapses === 0) this.observe(generation);
     else this.generation = Math.max(this.generation, generation);
   }
 
-  /** A claim that has surveyed this host uses this generation. */
+  /** Records the generation of a claim that has surveyed this host. */
   observe(generation: number): void {
     this.generation = Math.max(this.generation, generation);
     this.#observed = Math.max(this.#observed, generation);
@@ -97,7 +100,7 @@ export class Presence {
     this.absenceMs = this.#isConfirmed ? absenceMs : this.absenceMs + absenceMs;
     if (!this.#isConfirmed) return;
     this.#isConfirmed = false;
-    // Without a quorum, a host that reaches nobody serves.
+    // When no quorum is configured, a host that reaches nobody keeps serving.
     const expire = (): void => (this.#lease.needed > 0 ? this.endHold(true) : this.#confirm(false));
     this.#hold = { waiting: [], cancel: this.#context.after(HOLD_MS, expire) };
     this.#context.clock.soon(() => void this.#investigate(renewedMs));
@@ -133,13 +136,14 @@ export class Presence {
       const replies = others.map(async ({ name }) => {
         const reply = await context.statusOf(name, 'brief');
         const generation = reply?.generation ?? 0;
-        // A host that has listed this one without interruption cannot have taken part in a claim that excluded it.
+        // A host that has listed us without interruption cannot have taken part in a claim that excluded us.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
         if (isUnchanged && reply.isServing) this.observe(generation);
         else this.learn(generation);
         if (generation !== this.#observed) {
           if (roundOf(generation) >= roundOf(this.#observed)) resolve(true);
-          // Any two quorums share a host. Without one, the word of a host that was not away itself counts.
+          // Replies from a quorum prove that no claim was missed, because any two quorums share a host. Without a
+          // quorum, one reply suffices from a host that was not away itself.
         } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
         return reply;
       });

@@ -9,7 +9,9 @@ const STUCK_MS = 2000;
 /** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
 const PING_MS = 50;
 const STUCK_PING_MS = 500;
-/** A receiver whose `gain` fails is tried with one shard, after a pause that doubles in this range, ms. */
+/**
+ * When a receiver's `gain` fails, it is tried again with a single shard, after a pause that doubles in this range, ms.
+ */
 const TRIAL_MIN_MS = 2000;
 const TRIAL_MAX_MS = 300_000;
 
@@ -20,7 +22,7 @@ export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as cons
 export class Receiver {
   readonly host: Host;
   condition: number = CONDITION.good;
-  /** Copies that wait for their turn. Those in doubt need no receiver that is ready. */
+  /** Copies that wait for their handoff. Copies in doubt do not need the receiver to be ready. */
   queue: Copy[] = [];
   doubtQueue: Copy[] = [];
   running = 0;
@@ -45,7 +47,7 @@ export class Receiver {
     return view.host(this.host.name)?.life === this.host.life;
   }
 
-  /** True when it has just said that it takes shards. Otherwise it is asked. */
+  /** True when the receiver has recently confirmed that it takes shards. Otherwise this pings it. */
   checkReady(): boolean {
     const { clock, port } = this.#context;
     if (clock.now() - this.#readyMs < FRESH_MS) return port.member(this.host.name)?.isSuspect === false;
@@ -53,7 +55,7 @@ export class Receiver {
     return false;
   }
 
-  /** False while a receiver that is failing is left alone. */
+  /** False while a failing receiver waits for its next trial. */
   get isWorthTrying(): boolean {
     return this.condition !== CONDITION.failing || this.#isTrialDue;
   }
@@ -79,7 +81,8 @@ export class Receiver {
       const reply = await context.statusOf(this.host.name, 'ping');
       if (reply) this.repliedMs = clock.now();
       const isStuck = clock.now() - beganMs >= STUCK_MS;
-      // While a partition heals, a host that only the receiver knows yet may be the real target.
+      // Hold back if the receiver knows a host that we do not know yet. While a partition heals, that host may be the
+      // real target.
       const isBehind = !isStuck && reply?.hosts.some(({ name }) => !hosts.view.host(name));
       if (reply && !isBehind && !reply.isProbing && (reply.isServing ?? reply.hasQuorum)) {
         this.#readyMs = this.repliedMs;

@@ -2,19 +2,19 @@ import { HearsayError } from '../util/errors.ts';
 import type { Group } from './group.ts';
 import { surveyStatus } from './status.ts';
 
-/** A wait asks again after a pause that doubles within this range, ms. */
+/** The polling interval of a wait doubles within this range, ms. */
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 400;
-/** A wait says what it waits for after this time, and again whenever its duration has doubled, ms. */
+/** After this time a wait logs a warning with its obstacle, and again whenever its duration has doubled, ms. */
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
-/** The program has asked for this wait, so it gives no warning. */
+/** The obstacle during `minUptimeMs`. The program has configured this delay itself, so it causes no warning. */
 const WARM_UP = 'the end of its `minUptimeMs`';
 
 /** One call of ready() or settled(). */
 export class Wait {
-  /** What it waits for, as far as it knows. */
+  /** The last known reason why the wait has not ended. */
   obstacle: string | undefined;
   readonly #group: Group;
   readonly #goal: 'settled' | 'ready';
@@ -24,7 +24,10 @@ export class Wait {
     this.#goal = goal;
   }
 
-  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
+  /**
+   * Polls until the wait is over or `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID when
+   * this host's `count` or store differs from that of the others.
+   */
   async run(signal: AbortSignal | undefined): Promise<void> {
     const group = this.#group;
     const { context } = group;
@@ -74,7 +77,7 @@ export class Wait {
     return context.hosts.view === view ? undefined : 'the list of hosts to stop changing';
   }
 
-  /** undefined when all shards that this member should have are open. */
+  /** Describes what this host still waits for; undefined when all shards that it should have are open. */
   #beforeOwnShards(): string | undefined {
     const { context, host } = this.#group;
     if (!host) return undefined;

@@ -9,9 +9,9 @@ export const HEARTBEAT_HEADER = {
   /** Shortest time between two calls of tend(), and the time of the next one. */
   stepMs: 16,
   wakeMs: 24,
-  /** When the cause of the last alarm was due. */
+  /** The due time of the missed heartbeat or late call that caused the last alarm. */
   alarmMs: 32,
-  /** With 1 the addon passes all datagrams on. */
+  /** When this is 1, the addon passes all datagrams on to TypeScript. */
   isBypassed: 40,
   /** What the addon has done since TypeScript last added these to the socket's statistics. */
   packetsSent: 48,
@@ -22,19 +22,24 @@ export const HEARTBEAT_HEADER = {
   headerBytes: 128,
 } as const;
 
-/** Doubles, then four datagrams: the expected heartbeat, ours, the plain text of the first, and the standing ack. */
+/**
+ * A row has fields of doubles, then four datagrams: the heartbeat that we expect, our own heartbeat, the plain text of
+ * the expected one, and the standing ack.
+ */
 export const ROW = {
   everyMs: 0,
   timeoutMs: 8,
   heardMs: 16,
   sent: 24,
   taken: 32,
-  /** Offset of the digest in the plain text, 0 = none; and 1 when a renewal has changed it. */
+  /** Offset of the digest in the plain text (0 = none), and a flag that is 1 when a renewal has changed the digest. */
   digestAt: 40,
   isRenewed: 48,
-  /** Until then the addon finishes only repeated heartbeats, and leaves the rest to TypeScript. */
+  /**
+   * Until this time the addon handles only repeated heartbeats itself, and leaves all other datagrams to TypeScript.
+   */
   closedUntilMs: 56,
-  /** The updates and pings that the addon has finished since TypeScript last asked, and its acks. */
+  /** The updates and pings that the addon has handled itself since TypeScript last asked, and the acks that it sent. */
   finished: 64,
   finishedBytes: 72,
   acks: 80,
@@ -42,8 +47,11 @@ export const ROW = {
   datagrams: 96,
 } as const;
 
-/** Two 16-bit numbers, one byte, the peer's address, then the content. */
+/**
+ * The layout of a datagram in a row: its length and the peer's port (u16 each), the IP length (u8), the peer's IP, then
+ * the content.
+ */
 export const DATAGRAM = { length: 0, port: 2, ipLength: 4, ip: 8, bytes: 24 } as const;
 
-/** A call of tend() that is this late raises an alarm, because the process may have been paused, ms. */
+/** A call of tend() that is this many ms late raises an alarm, because the process may have been paused. */
 export const LATE_MS = 100;

@@ -48,7 +48,7 @@ export class NetTransport implements Transport {
   #streams: TcpEndpoint | undefined;
   #address: Address | undefined;
   #unrefed = false;
-  /** Only with node:dgram. */
+  /** The heartbeat table that this transport runs itself. It is set only with node:dgram. */
   #heartbeats: Heartbeats | undefined;
   #stopHeartbeats: (() => void) | undefined;
   #closing: Promise<void> | undefined;
@@ -97,7 +97,7 @@ export class NetTransport implements Transport {
       let isBound = false;
       const streams = new TcpEndpoint(
         {
-          // No handler is called before start() resolves. So refuse streams that arrive before packets can,
+          // No handler is called before start() resolves. So refuse streams that arrive before the UDP socket is bound,
           // as if we were not running yet.
           stream: (connection) => (isBound ? handlers.stream(connection) : connection.destroy()),
           fault: (error) => handlers.fault?.(error),
@@ -127,8 +127,8 @@ export class NetTransport implements Transport {
   }
 
   /**
-   * From now on sends and takes the heartbeats of this heartbeat table, which has one row. The addon's socket also
-   * finishes common datagrams. Call this after start().
+   * From now on sends and consumes the heartbeats of this heartbeat table, which has one row. The addon's socket also
+   * handles common datagrams on the fast path. Call this after start().
    * @internal
    */
   keepHeartbeats(

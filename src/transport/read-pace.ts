@@ -1,6 +1,8 @@
 import type { Readable } from 'node:stream';
 
-/** After the streams were read for this many ms, the event loop continues with timers and datagrams. */
+/**
+ * The time budget for reading streams in one pass of the event loop, ms. After it, timers and datagrams get their turn.
+ */
 export const READ_MS = 5;
 
 /**
@@ -8,11 +10,11 @@ export const READ_MS = 5;
  * that has data before it runs a timer. So a hundred streams that send at the same moment could stop the
  * engine, although each of their messages is within its limits.
  *
- * When the time of a pass is used up, streams wait in a line. TCP holds their senders back meanwhile.
+ * When the time of a pass is used up, streams wait in a queue. TCP holds their senders back meanwhile.
  */
 export class ReadPace {
   readonly #waiting: Readable[] = [];
-  /** The stream that has just left the line. */
+  /** The stream that was just taken from the queue. */
   #called: Readable | undefined;
   #spentMs = 0;
   #isPlanned = false;
@@ -22,7 +24,7 @@ export class ReadPace {
     stream.on('data', (chunk: Buffer) => {
       this.#plan();
       if (stream !== this.#called && (this.#spentMs >= READ_MS || this.#waiting.length > 0)) {
-        // A stream does not report its end while it holds data.
+        // Put the chunk back: a stream does not report its end while it holds data.
         stream.pause().unshift(chunk);
         this.#waiting.push(stream);
         return;

@@ -1,4 +1,5 @@
-// Apart from address.ts, which commands use without loading the library for its error class.
+// This file is separate from address.ts, so that CLI commands can use address.ts without loading the library for its
+// error class.
 import { type Address, parseIp } from './address.ts';
 import { HearsayError } from './errors.ts';
 

@@ -1,6 +1,6 @@
 /** Items by prefix. Finding those for a key costs one lookup per length of prefix, however many items there are. */
 export class PrefixIndex<T> {
-  /** By the length of the prefix, then by the prefix. */
+  /** The items, indexed by the length of the prefix, then by the prefix. */
   readonly #byLength = new Map<number, Map<string, Set<T>>>();
 
   get isEmpty(): boolean {
@@ -25,7 +25,7 @@ export class PrefixIndex<T> {
       if (length <= key.length) byPrefix.get(key.slice(0, length))?.forEach(visit);
   }
 
-  /** A new array. */
+  /** All items, in a new array. */
   all(): T[] {
     return [...this.#byLength.values()].flatMap((byPrefix) => [...byPrefix.values()].flatMap((items) => [...items]));
   }

@@ -30,15 +30,15 @@ export interface Ping {
 type Sourced = Pick<Ping, 'sourceAddr' | 'sourceNode' | 'sourcePort'>;
 
 export interface IndirectPing {
-  /** The prober's sequence number. The helper puts it into the ack or nack that it returns. */
+  /** The prober's sequence number. The indirect prober puts it into the ack or nack that it returns. */
   readonly seqNo: number;
   readonly target: Uint8Array | null;
-  /** 0: the port on which the helper itself listens. */
+  /** 0: the port on which the indirect prober itself listens. */
   readonly port: number;
   readonly node: Uint8Array;
   /** Whether the prober wants a nack. */
   readonly nack: boolean;
-  /** EVIDENCE bits that the helper is asked for. */
+  /** EVIDENCE bits that the indirect prober is asked for. */
   readonly evidence?: number;
   readonly sourceAddr: Uint8Array | null;
   readonly sourcePort: number;
@@ -67,7 +67,7 @@ export interface Alive {
   readonly addr: Uint8Array | null;
   readonly port: number;
   readonly meta: Uint8Array | null;
-  /** Protocol min, max, current; delegate min, max, current. Always send six. */
+  /** Protocol min, max, current; delegate min, max, current. Always send all six bytes. */
   readonly vsn: Uint8Array | null;
   readonly ext?: number;
   readonly layers?: number;
@@ -130,7 +130,7 @@ const KEY = {
 // One writer per thread is enough: no encoder calls another one, or code that could.
 const writer = new MsgpackWriter(new Uint8Array(0));
 
-/** More than the keys and headers of the fields of pingSource(). */
+/** An upper bound on the bytes that the keys and headers of pingSource()'s fields take. */
 const SOURCE_KEYS_BYTES = 64;
 
 /** The fields of a ping that identify its sender. They are the same in all pings of a member. */
@@ -139,7 +139,7 @@ export interface PingSource {
   readonly bytes: Uint8Array;
 }
 
-/** Encodes them. */
+/** Encodes the fields of a ping that identify its sender. */
 export function pingSource(ping: Sourced): PingSource {
   const out = new Uint8Array(SOURCE_KEYS_BYTES + (ping.sourceAddr?.length ?? 0) + ping.sourceNode.length);
   const w = writer.reset(out);
@@ -229,13 +229,13 @@ export interface AliveParts {
   readonly nodeLength: number;
   readonly vsnAt: number;
   readonly vsnLength: number;
-  /** -1 when it has no start. */
+  /** The offset of the start time; -1 when the message has none. */
   readonly startAt: number;
 }
 
 /**
- * Encodes a received alive message again, to pass it on. The same as encodeAlive(), without a view of each
- * part: a node passes on thousands of them when many members join.
+ * Encodes a received alive message again, to pass it on. It works like encodeAlive(), but creates no view of each part,
+ * because a node passes on thousands of them when many members join.
  */
 export function encodeAliveAgain(
   out: Uint8Array,
@@ -358,7 +358,7 @@ function accusation(out: Uint8Array, at: number, type: number, message: Accusati
   return w.finish();
 }
 
-/** The Source fields of pings are the only fields that are omitted when they are empty (§3.1). */
+/** Counts the Source fields that a ping has. They are the only fields that are omitted when they are empty (§3.1). */
 function sourceCount(ping: Sourced): number {
   return (hasBytes(ping.sourceAddr) ? 1 : 0) + (ping.sourcePort === 0 ? 0 : 1) + (ping.sourceNode.length === 0 ? 0 : 1);
 }

@@ -29,9 +29,9 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
  */
 
 const FRAME_HEADER_BYTES = 5;
-/** The chunk with the end of a message may have so many more bytes. */
+/** Extra capacity for the bytes that may follow the end of a message in its last chunk. */
 const CHUNK_BYTES = 128 * 1024;
-/** One in so many bytes of unwritten space counts as held. */
+/** Capacity that is allocated but not yet written counts as held memory at 1 / UNWRITTEN_SHARE of its size. */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 
@@ -55,19 +55,22 @@ export class StreamSeal {
 
   /** The first step of wrap(): compresses the message, unless it is sent uncompressed. */
   pack(message: Uint8Array): Uint8Array {
-    return this.#isPacked(message) ? pack({ kind: 'pack', message }, this.options) : message;
+    return this.#needsPacking(message) ? pack({ kind: 'pack', message }, this.options) : message;
   }
 
   /**
-   * The same as a job when the message is too large for one turn. Run the job elsewhere and continue with
-   * wrapPacked().
+   * Returns the work of pack() as a job when the message is too large for one turn. Run the job elsewhere and continue
+   * with wrapPacked().
    */
   packJob(message: Uint8Array): PackJob | undefined {
-    return this.#isPacked(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
+    return this.#needsPacking(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
   }
 
-  /** A delta push-pull is packed already: LZW would make it longer. */
-  #isPacked(message: Uint8Array): boolean {
+  /**
+   * True when a message is to be compressed with LZW. A delta push-pull is not: its rows are packed already, so LZW
+   * would make it longer.
+   */
+  #needsPacking(message: Uint8Array): boolean {
     return this.options.compression && message[0] !== MESSAGE.sync;
   }
 
@@ -122,7 +125,7 @@ export interface StreamMessage {
 export interface StreamError {
   readonly kind: 'error';
   readonly code: RejectCode;
-  /** For the log. Equals memberlist's text where memberlist has one. */
+  /** The error text for the log. It equals memberlist's text where memberlist has one. */
   readonly text: string;
   readonly answer: Uint8Array;
 }
@@ -153,7 +156,7 @@ export class StreamReader {
   #phase: number;
   #bytes = NONE;
   #end = 0;
-  /** Where the current layer starts. */
+  /** The offset at which the current layer of wrapping starts. */
   #at = 0;
   #scan: BodyScan | undefined;
   /** The encrypted frame that is arriving. */
@@ -199,7 +202,7 @@ export class StreamReader {
   /** Bytes of memory that the unfinished message uses. */
   get heldBytes(): number {
     const { data, envelope } = this.#deferred ?? {};
-    // Unwritten capacity needs no physical memory. A part of it counts, because it uses address space.
+    // Unwritten capacity needs no physical memory. A share of it is still counted, because it uses address space.
     const { length } = this.#bytes;
     const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
     return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
@@ -236,7 +239,7 @@ export class StreamReader {
   #append(chunk: Uint8Array): void {
     const need = this.#end + chunk.length;
     if (need > this.#bytes.length) {
-      // A long message gets all the space that it may need, so that it is never copied again.
+      // Allocate all the space that a long message may need at once, so that it is never copied again.
       const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
       const capacity = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
       const larger = allocUnsafe(Math.max(need, capacity, 512));

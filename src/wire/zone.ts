@@ -8,7 +8,7 @@ const ZONE_NAME = /^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$/u;
 const LETTER_Z = 0x7a;
 const SECONDS = /^\d{1,12}$/;
 
-/** What a member says about its place. */
+/** The zone tags that a member announces. */
 export interface ZoneTags {
   readonly name: string;
   readonly startedS: number;
@@ -28,7 +28,7 @@ export function zoneTags(name: string, startedS: number): Tags {
 
 /** Reads the zone from a member's metadata. Returns undefined when it has no valid one. */
 export function zoneOf(meta: Uint8Array): ZoneTags | undefined {
-  // Most members have no zone, and decoding their tags takes a hundred times as long.
+  // A quick check first: most members have no zone, and decoding their tags takes a hundred times as long.
   if (!meta.includes(LETTER_Z)) return undefined;
   let name: string | undefined;
   let started: string | undefined;

@@ -3,7 +3,10 @@ import type { Effect } from '../invoke.ts';
 import type { NextAlarm } from '../store.ts';
 import type { AlarmMonitor } from './monitor.ts';
 
-/** A host keeps the alarms that are due within this time in memory, ms. So one failed poll delays no alarm. */
+/**
+ * A host keeps the alarms that are due within this time in memory, ms. It is longer than two poll intervals, so one
+ * failed poll delays no alarm.
+ */
 export const HORIZON_MS = 5000;
 
 /** What the alarms of a shard need from their host. */
@@ -11,15 +14,15 @@ export interface AlarmPort {
   readonly clock: ShardClock;
   readonly monitor: AlarmMonitor;
   wallMs(): number;
-  /** Resolves when the run has ended, or was turned away. */
+  /** Resolves when the run has ended or was refused. */
   run(key: string): Promise<void>;
   /** Asks for the next alarms of this shard soon. */
   refill(shard: number): void;
 }
 
 /**
- * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm in its actor's turn, and
- * the next poll finds an alarm whose run has not committed.
+ * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm again once it has
+ * exclusive access to its actor, and the next poll finds an alarm whose run has not committed.
  */
 export class ShardAlarms {
   readonly #id: number;
@@ -66,7 +69,7 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
-  /** A run has committed. Without `hasRun` it has found its alarm moved or deleted. */
+  /** Called when a run has committed. `hasRun` is false when the run found its alarm rescheduled or deleted. */
   onRun(key: string, { state, failure }: Effect, hasRun: boolean): void {
     const port = this.#port;
     if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);

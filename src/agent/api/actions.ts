@@ -3,7 +3,7 @@ import type { AgentContext } from '../context.ts';
 import { HttpError, json, text } from '../http/answers.ts';
 import type { HttpResponse, Route } from '../http/port.ts';
 
-/** What changes the agent or the cluster. Paths are Consul's where it has them. */
+/** Routes that change the agent or the cluster. They use Consul's paths where Consul has them. */
 export function actionRoutes(agent: AgentContext): readonly Route[] {
   const { cluster, log } = agent;
   return [
@@ -21,7 +21,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       summary: 'Leaves the cluster, and stops the agent.',
       handle: () => {
         log.info({}, 'leaving the cluster, as asked over HTTP');
-        // The answer has to go out first.
+        // Leave in the next turn of the event loop, so that the HTTP answer is sent first.
         setImmediate(() => void agent.leave({ isForGood: true }));
         return text('The agent leaves the cluster, and exits.');
       },
@@ -48,7 +48,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
   ];
 }
 
-/** What the cluster refuses is the fault of the request. Its message says what to do. */
+/** Treats an error of the cluster as a client error. The error's message says what to do. */
 export async function refusing(run: () => Promise<HttpResponse>): Promise<HttpResponse> {
   try {
     return await run();

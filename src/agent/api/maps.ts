@@ -9,14 +9,17 @@ import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
-/** Maps that viewers can have opened here, beside the agent's own: each takes memory. */
+/** Maximum number of maps that viewers can open here, beside the agent's own. Each takes memory. */
 const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
-/** Members with which a map is compared, and how often. Equal maps exchange some hundred bytes. */
+/**
+ * The number of members with which a map is compared, and the interval of these comparisons. Comparing equal maps costs
+ * a few hundred bytes.
+ */
 const COMPARED = 3;
 const COMPARE_MS = 10_000;
-/** Random members that are asked for the names of their maps. */
+/** Number of random members that are asked for the names of their maps. */
 const ASKED = 32;
 
 /** What is known of a map beside its contents. */
@@ -66,7 +69,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
     {
       method: 'POST',
       path: '/v1/hearsay/maps/:name',
-      // What it shows one may read anyway.
+      // Read access suffices, because it exposes only data that the caller may read anyway.
       access: 'read',
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
@@ -74,7 +77,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
           const name = params['name'] as string;
           checkRoom(cluster, name);
           const map = cluster.map(name);
-          // It is shown with what it has, when the others are slow.
+          // If the other members are slow, show the map with the records that have arrived so far.
           await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
           return json(await summarize(map, watch(map), clock));
         }),
@@ -100,7 +103,9 @@ export function checkRoom(cluster: Cluster, name: string): void {
     throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
 }
 
-/** For the time before this member watched the map, by the clock of the writer. 0: it has no values. */
+/**
+ * The time of the last write by the writer's clock, for writes before this member watched the map. 0 for an empty map.
+ */
 function lastWriteAt(map: ClusterMap): number {
   let last = 0;
   for (const { at } of map.records()) last = Math.max(last, at);
@@ -139,13 +144,16 @@ function sampleOf<T>(all: readonly T[], count: number): T[] {
   );
 }
 
-/** The KV store keeps numbers behind each value. */
+/** Yields a map's records for display. It removes the numbers that the KV store appends to each value. */
 function* shownRecords(map: ClusterMap): Generator<MapRecord> {
   for (const record of map.records())
     yield map.name === KV_MAP ? { ...record, value: readEntry(map, record.key)?.value ?? record.value } : record;
 }
 
-/** The next entries by key. It looks at each record once, and keeps no more than a page. */
+/**
+ * Returns the next page of entries, in the order of their keys. It looks at each record once, and keeps no more than a
+ * page.
+ */
 export function pageOf(records: Iterable<MapRecord>, prefix: string, after: string): MapEntries {
   const entries: MapEntry[] = [];
   let isMore = false;

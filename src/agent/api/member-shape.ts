@@ -1,7 +1,7 @@
 import type { Member, MemberStatus } from '../../index.ts';
 import { type StateName, stateOf } from './state.ts';
 
-/** Consul's numbers. A suspected member is alive there, too. */
+/** Consul's numeric member statuses. Consul also counts a suspected member as alive. */
 const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
 
 /** A member in the shape of Consul. */
@@ -17,7 +17,7 @@ export interface ConsulMember {
   readonly DelegateMin: number;
   readonly DelegateMax: number;
   readonly DelegateCur: number;
-  /** What Consul's Status cannot say. */
+  /** The detailed state, which Consul's Status cannot express. */
   readonly State: StateName;
 }
 
@@ -40,7 +40,7 @@ export function toConsul(member: Member): ConsulMember {
   };
 }
 
-/** As in Serf, an empty text is the tag role. A member that has said nothing has none. */
+/** Serf reads empty metadata as an empty tag `role`. Here, a member without metadata has no tags. */
 export function saidTags({ meta, tags }: Member): Member['tags'] {
   return meta.length === 0 ? {} : tags;
 }

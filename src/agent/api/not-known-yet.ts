@@ -5,17 +5,20 @@ import { HttpError } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
-/** A request waits this long, and then gets 503, ms. An agent that is alone knows that sooner. */
+/**
+ * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent that is alone
+ * finds that out sooner.
+ */
 const WAIT_MS = 5000;
 
 interface Subject {
   readonly name: string;
-  /** The paths that answer from it. */
+  /** The paths whose answers depend on this subject. */
   readonly paths: RegExp;
   load(agent: AgentContext): Promise<unknown>;
 }
 
-/** The first that matches counts. */
+/** The subjects that routes wait for. The first one that matches a path applies. */
 const SUBJECTS: readonly Subject[] = [
   {
     name: 'members',
@@ -55,7 +58,7 @@ function gateOf({ name, load }: Subject, agent: AgentContext, clock: Clock): () 
   };
   return () => {
     if (state === 'known') return undefined;
-    // The route meets a failure again, and reports it.
+    // If loading fails, the route runs into the same failure and reports it.
     if (state === 'idle') void load(agent).then(open, open);
     state = 'loading';
     return new Promise((resolve, reject) => {

@@ -1,11 +1,11 @@
 import { HttpError } from '../http/answers.ts';
 
-/** Each step into a pair of brackets costs a call, and anybody may ask. */
+/** Limits the length of a filter, because each level of brackets recurses and the input is untrusted. */
 const CHARACTERS_MAX = 1000;
 /** Texts in quotes, operators and brackets, and words such as `Service.Meta.role` or `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;
 const EXAMPLE = 'Write for example Service.Tags contains "v2" and Service.Meta.role == "db".';
-/** Their fields have any name. */
+/** Matches the names of objects whose fields may have any name. */
 const FREE = /Meta$|Addresses$|Proxy$|^Definition$/;
 
 type Test = (entry: unknown) => boolean;
@@ -30,7 +30,10 @@ export class Filter {
     if (this.#at < this.#tokens.length) throw this.#unexpected('and, or, or the end');
   }
 
-  /** Throws when an expression names a field that this entry, and so all of its kind, does not have. */
+  /**
+   * Throws when an expression names a field that this entry lacks. All entries of a list have the same fields, so one
+   * entry suffices.
+   */
   assertFits(entry: object): void {
     for (const path of this.#paths) {
       let place: unknown = entry;
@@ -82,7 +85,9 @@ export class Filter {
     throw this.#unexpected('==, !=, contains, in or is empty');
   }
 
-  /** Of the checks of a service, one has to match. */
+  /**
+   * Applies a test to a field. If the field has several values, as with the checks of a service, one match is enough.
+   */
   #on(field: string, test: Test): Test {
     const path = field.split(/\.|\["|"\]\.?/).filter(Boolean);
     this.#paths.push(path);
@@ -111,13 +116,13 @@ export class Filter {
   }
 }
 
-/** undefined: all entries are wanted. */
+/** Parses `?filter=`. Returns undefined when there is none, so that all entries are wanted. */
 export function filterOf(query: URLSearchParams): Filter | undefined {
   const text = query.get('filter');
   return text ? new Filter(text) : undefined;
 }
 
-/** Those that `?filter=` wants. */
+/** The entries that match `?filter=`. */
 export function filtered<T extends object>(all: readonly T[], query: URLSearchParams): readonly T[] {
   const filter = filterOf(query);
   if (filter && all[0]) filter.assertFits(all[0]);
@@ -140,7 +145,7 @@ function tokensOf(text: string): string[] {
   return tokens;
 }
 
-/** A value may have quotes. */
+/** Returns the text of a value token, which may be quoted. */
 function textOf(token: string): string {
   if (token.startsWith('`')) return token.slice(1, -1);
   return token.startsWith('"') ? token.slice(1, -1).replace(/\\(.)/g, '$1') : token;
@@ -161,7 +166,7 @@ function equals(text: string): Test {
   return (value) => value !== undefined && String(value) === text;
 }
 
-/** A list has it, a text has it within, or metadata have this name. */
+/** Matches a list with this element, a string with this substring, or metadata with this key. */
 function contains(text: string): Test {
   return (value) => {
     if (Array.isArray(value) || typeof value === 'string') return value.includes(text);

@@ -3,18 +3,21 @@ import type { Clock } from '../../util/clock.ts';
 import { entriesBelow, readEntry } from '../services/kv-store.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
-/** Deletions and late writes that are remembered by key. Older ones raise the index of all prefixes. */
+/**
+ * Maximum number of deletions and late writes that are remembered by key. When an older one is forgotten, it raises the
+ * index of all prefixes instead.
+ */
 const MARKS_MAX = 1024;
 
 /**
- * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss a
- * deletion, and a write of another agent that arrives after a later one, so these leave a mark.
+ * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss deletions,
+ * and writes of other agents that arrive out of order, so both are recorded as marks.
  */
 export class KvIndex {
   keys = new SortedKeys();
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #marks = new Map<string, number>();
-  /** What happened before this is not known by key. */
+  /** Changes before this index are not tracked by key. */
   #floor = 0;
   /** The index of the latest change of any key. */
   #latest = 0;
@@ -23,7 +26,7 @@ export class KvIndex {
     this.#clock = clock;
   }
 
-  /** From now on changed() hears of every change. */
+  /** Reads the initial state. From now on, changed() must be called for every change. */
   begin(map: ClusterMap): void {
     const entries = entriesBelow(map, '');
     const times = entries.map(({ modifiedAt }) => modifiedAt);

@@ -9,15 +9,17 @@ import { maintenanceCheck } from '../services/local-services.ts';
 
 /** The level of Consul's API that is served. Nomad, for one, demands 1.8 before it places a job. */
 const API_LEVEL = '1.9.0';
-/** hearsay has no service mesh, but filters name these fields to leave its proxies out. */
+/**
+ * Empty service-mesh fields. hearsay has no mesh, but clients' filters refer to these fields to exclude mesh proxies.
+ */
 const NO_MESH = { Kind: '', Proxy: { DestinationServiceName: '' }, Connect: { Native: false } } as const;
 
-/** Our version as the build metadata of Consul's. */
+/** Returns Consul's API level, with hearsay's version appended as build metadata. */
 export function consulVersion(version: string): string {
   return `${API_LEVEL}+hearsay.${version.replaceAll('+', '.')}`;
 }
 
-/** A UUID that follows from the member's name, so that all agents give the same. */
+/** A UUID that is derived from the member's name, so that all agents report the same one. */
 export function nodeIdOf(name: string): string {
   const hex = createHash('sha256').update(name).digest('hex');
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
@@ -43,7 +45,7 @@ export function toNode({ name, host, tags }: Member, datacenter: string): object
   };
 }
 
-/** Programs that register themselves have no id, so theirs is the one that no other in the cluster has. */
+/** Services that programs register themselves have no id, so they use the instance's cluster-wide unique id. */
 export function serviceIdOf({ id, member, name, port }: Instance): string {
   return id.slice(`${member}/${keyOf({ name, port, id: '' })}/`.length) || id;
 }
@@ -128,8 +130,8 @@ export function toCheck(
 }
 
 /**
- * Whether the member lives. A suspected one may well do, so it passes. `isStale`: this agent suspects its own
- * network, and goes on with what it knew last.
+ * The check for whether the member is alive. A suspected member may well be alive, so it passes. With `isStale`, this
+ * agent suspects its own network, and reports the last known state.
  */
 export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
   const isAlive = status === 'alive' || status === 'suspect' || isStale;
@@ -139,7 +141,8 @@ export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCh
 }
 
 /**
- * The check by which Consul's clients recognise maintenance. Without an instance, that of the whole member.
+ * The check by which Consul's clients recognise maintenance. Without `instance`, it is the check for the maintenance of
+ * the whole member.
  */
 export function toMaintenanceCheck(node: string, reason: string, instance?: Instance): ConsulCheck {
   const definition = maintenanceCheck(instance ? serviceIdOf(instance) : '', reason);
@@ -147,8 +150,8 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
 }
 
 /**
- * What all checks of an instance come to, as the last in the list. Only its own agent knows them one by one,
- * and so how it is checked and why it does not pass.
+ * Returns the checks that Consul shows for an instance. The last one is the combined result of all its checks. Only the
+ * instance's own agent knows the individual checks, and therefore how the instance is checked and why it fails.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
   const { member, name, ownStatus } = instance;
@@ -189,7 +192,7 @@ export function toAgentService(
   };
 }
 
-/** Consul's metadata are texts. */
+/** Converts metadata values to strings, because Consul's metadata has only strings. */
 function textsOf(meta: Readonly<Record<string, unknown>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(meta).map(([name, value]) => [name, typeof value === 'string' ? value : JSON.stringify(value)]),

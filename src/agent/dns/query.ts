@@ -15,7 +15,10 @@ export interface Query {
   /** `web.service.hearsay`: in lower case, without the dot at the end. */
   readonly name: string;
   readonly type: number;
-  /** Where the question ends in the packet. HEADER_BYTES: there is none that can be repeated. */
+  /**
+   * The offset at which the question ends in the packet. It is HEADER_BYTES when there is no question that the answer
+   * can repeat.
+   */
   readonly end: number;
   /** Longest answer that the client takes over UDP. */
   readonly answerBytes: number;
@@ -30,14 +33,14 @@ const IS_ANSWER = 0x80;
 const OPCODE = 0x78;
 const DNSSEC_OK = 0x8000;
 const DOT = 0x2e;
-/** Type, class, TTL and length of the data, which follow the name of each record. */
+/** The size of the fields that follow the name of each record: type, class, TTL and length of the data. */
 const RECORD_BYTES = 10;
 
 const scratch = Buffer.alloc(NAME_BYTES);
 
 /**
- * Reads a packet of a client. undefined: nobody must answer it, or two servers could go on answering each
- * other for ever. Reads each byte at most once, whatever the packet says.
+ * Reads a packet of a client. Returns undefined for a packet that must get no answer, because two servers could
+ * otherwise answer each other forever. Reads each byte at most once, whatever the packet says.
  */
 export function readQuery(packet: Uint8Array): Query | undefined {
   if (packet.length < HEADER_BYTES || ((packet[2] as number) & IS_ANSWER) !== 0) return undefined;
@@ -68,13 +71,13 @@ function unreadable(problem: number): Query {
 function problemOf(type: number, netClass: number, version: number): number {
   if (version !== 0) return RCODE.badVersion;
   if (netClass !== CLASS.internet && netClass !== CLASS.any) return RCODE.refused;
-  // Transfers of whole zones, and types that are no data.
+  // Zone transfers and other meta-types are not implemented.
   return type >= 128 && type < TYPE.ANY ? RCODE.notImplemented : RCODE.ok;
 }
 
 /**
- * Writes the name of the question into `scratch`. Returns where it ends, or -1. No name stands before the
- * first one, so a pointer is an error there and none is ever followed.
+ * Writes the name of the question into `scratch`. Returns where it ends, or -1. No name precedes the question, so a
+ * compression pointer is an error here and is never followed.
  */
 function readName(packet: Uint8Array, from: number): number {
   let at = from;
@@ -82,14 +85,17 @@ function readName(packet: Uint8Array, from: number): number {
     const length = packet[at] as number;
     if (length === 0) return at + 1;
     const end = at + 1 + length;
-    // It also stops a length of undefined, beyond the end of the packet.
+    // The negated comparison also rejects an undefined length, beyond the end of the packet.
     if (!(length <= LABEL_BYTES) || end >= packet.length || end - from >= NAME_BYTES) return -1;
     if (at > from) scratch[at - from - 1] = DOT;
     for (at++; at < end; at++) scratch[at - from - 1] = plain(packet[at] as number);
   }
 }
 
-/** In lower case. A dot within a label must not look like the end of the label. */
+/**
+ * Converts a byte of a label to lower case. A dot inside a label is replaced, so that it does not look like the label's
+ * end.
+ */
 function plain(byte: number): number {
   if (byte >= 0x41 && byte <= 0x5a) return byte + 0x20;
   return byte === DOT ? 0 : byte;
@@ -103,7 +109,7 @@ interface Edns {
 
 const BROKEN = 'broken';
 
-/** The record of EDNS, which may stand behind the question among others. */
+/** Finds the EDNS record among the records that follow the question. */
 function findEdns(packet: Uint8Array, from: number): Edns | typeof BROKEN | undefined {
   let found: Edns | undefined;
   let at = from;

@@ -9,9 +9,12 @@ import type { Names } from './names.ts';
 import { type Query, readQuery } from './query.ts';
 
 export interface ResponderOptions {
-  /** Such as `['consul', 'hearsay']`. Names of members at an address are in the first one. */
+  /**
+   * The domains that the server answers, such as `['consul', 'hearsay']`. Reverse lookups return names in the first
+   * one.
+   */
   readonly domains: readonly string[];
-  /** How long others may keep an answer, s; also one that says "there is none". */
+  /** The TTL of answers, including negative ones, s. */
   readonly ttl: number;
   /** IP of this server, for those who ask for it. */
   readonly server: string;
@@ -22,16 +25,19 @@ interface Target {
   /** `web-1.node.hearsay`, or a host elsewhere. */
   readonly name: string;
   readonly encoded: Uint8Array;
-  /** undefined: it is a host elsewhere, of which only the name is known. */
+  /** The IP; undefined for an external host of which only the name is known. */
   readonly ip: Uint8Array | undefined;
 }
 
 const PRIORITY = 1;
 /** Longest chain of CNAME records in one answer. */
 const ALIASES_MAX = 8;
-/** When others get a new copy of the zone, try again, and give up, s. Nobody has a copy. */
+/** The refresh, retry and expire times of the SOA record, s. No secondary server uses them. */
 const COPY_TIMES = [3600, 600, 86_400] as const;
-/** Some programs refuse an answer with other names. The domain needs some of the 253 characters. */
+/**
+ * Matches a valid host name, because some programs refuse an answer with other names. The length leaves room for the
+ * domain within DNS's 253 characters.
+ */
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
 
 /** Answers questions about the cluster. It knows no sockets. */
@@ -39,9 +45,9 @@ export class Responder {
   readonly #names: Names;
   readonly #options: ResponderOptions;
   readonly #writer = new AnswerWriter();
-  /** By domain. */
+  /** The cached target of each instance, by domain. */
   readonly #targets: ReadonlyMap<string, WeakMap<Instance, Target>>;
-  /** How many answers had which result. */
+  /** The number of answers with each response code. */
   readonly #results = new Map<number, number>();
 
   constructor(names: Names, options: ResponderOptions) {
@@ -68,7 +74,7 @@ export class Responder {
     return [counter('hearsay_dns_answers_total', 'DNS queries answered.', ['result', Object.fromEntries(results)])];
   }
 
-  /** Writes the records. Returns the result. */
+  /** Writes the records. Returns the response code. */
   #write(query: Query): number {
     const asked = readAsked(query.name, this.#options.domains);
     if (asked.kind === 'foreign') return RCODE.refused;
@@ -145,11 +151,12 @@ export class Responder {
       if (target?.ip && !this.#writeAddress('answer', name, target.ip, type)) return;
       if (target && !target.ip) elsewhere = target;
     }
-    // A name may have one alias, and then nothing beside it, of no type.
+    // A name may have only one CNAME record, and then no other record of any type.
     const isAlias = elsewhere && instances.every(({ host }) => !parseIp(host));
     if (!elsewhere || !isAlias) return;
     this.#writeName(name, TYPE.CNAME, elsewhere.name);
-    // Stub resolvers and dnsmasq do not ask again for the alias.
+    // Resolve the CNAME's target in the same answer, because stub resolvers and dnsmasq do not send a second query for
+    // it.
     const [next, chain] = [elsewhere.name.toLowerCase(), [...aliases, name]];
     const asked = readAsked(next, this.#options.domains);
     if (asked.kind !== 'foreign' && type !== TYPE.CNAME && !chain.includes(next) && chain.length < ALIASES_MAX)
@@ -176,7 +183,7 @@ export class Responder {
     return found.length > 0 ? RCODE.ok : RCODE.noName;
   }
 
-  /** The end of a name that an answer makes up. In Consul's domain it has the datacenter, as in Consul. */
+  /** The suffix of a name that an answer generates. In Consul's domain it includes the datacenter, as in Consul. */
   #placeOf(member: string, domain: string): string {
     const datacenter = domain === 'consul' ? this.#names.datacenterOf(member) : undefined;
     return datacenter !== undefined && /^[\w-]{1,63}$/.test(datacenter) ? `${datacenter}.${domain}` : domain;
@@ -189,7 +196,7 @@ export class Responder {
     this.#writeAddress('additional', `ns.${name}`, parseIp(this.#options.server), TYPE.ANY);
   }
 
-  /** The record SOA. Beside an answer without records it says for how long there is none. */
+  /** Writes the SOA record. In an answer without records, it gives the TTL for negative caching. */
   #writeStart(domain: string, section: Section): void {
     const writer = this.#writer;
     const { ttl } = this.#options;
@@ -206,7 +213,7 @@ export class Responder {
     this.#writer.record('answer', name, type, this.#options.ttl, () => this.#writer.name(value));
   }
 
-  /** Writes nothing when somebody asks for addresses of the other kind. Returns false when it has no space. */
+  /** Writes nothing when the query is for the other address family. Returns false when the record does not fit. */
   #writeAddress(section: Section, name: string, ip: Uint8Array | undefined, asked: number): boolean {
     const type = ip?.length === 4 ? TYPE.A : TYPE.AAAA;
     if (!ip || (asked !== type && asked !== TYPE.ANY)) return true;
@@ -214,8 +221,8 @@ export class Responder {
   }
 
   /**
-   * An instance at the address of its member is called after the member, any other one after its address.
-   * undefined: it is at a host whose name is none.
+   * An instance at the address of its member is named after the member, and any other after its address. undefined when
+   * its host is not a valid DNS name.
    */
   #targetOf(instance: Instance, domain: string): Target | undefined {
     const known = this.#targets.get(domain)?.get(instance);
@@ -228,7 +235,8 @@ export class Responder {
     const name = short ? `${short}.${this.#placeOf(member, domain)}` : host;
     if (!HOST_NAME.test(name)) return undefined;
     const target = { name, encoded: encodeName(name), ip };
-    // A new member may not be in the index yet. Then its name is looked for again.
+    // Cache the target only if the member was found. A new member may not be in the index yet, and is looked up again
+    // next time.
     if (node) this.#targets.get(domain)?.set(instance, target);
     return target;
   }
@@ -238,7 +246,9 @@ function domainOf(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
-/** Each instance once. Few fit into most answers, so the rest is not shuffled. */
+/**
+ * Yields each item once, in random order. It shuffles lazily, because most answers have room for only a few instances.
+ */
 function* inRandomOrder<T>(list: readonly T[]): Generator<T> {
   const rest = [...list];
   for (let i = 0; i < rest.length; i++) {

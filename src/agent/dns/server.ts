@@ -18,13 +18,16 @@ export interface DnsServerOptions {
   /** 0: any that is free. */
   readonly port: number;
   readonly answer: Answer;
-  /** Hears of faults in the code, and of those of the machine. */
+  /** Called for programming errors and system errors. */
   readonly onFault: (error: unknown) => void;
 }
 
 /** Each message over TCP has its length before it. */
 const LENGTH_BYTES = 2;
-/** Port 0 is taken for TCP first. Another process may have the same port for UDP. */
+/**
+ * Number of attempts to bind with port 0. The system chooses the TCP port first, and another process may hold the same
+ * port for UDP.
+ */
 const ATTEMPTS = 10;
 
 /** The sockets of the DNS server: UDP and TCP on the same port. */
@@ -86,7 +89,7 @@ export class DnsServer {
   }
 
   #answerPacket(packet: Buffer, { address, port }: RemoteInfo, udp: UdpSocket): void {
-    // Nobody can be reached there.
+    // An answer cannot be sent to port 0.
     if (port === 0) return;
     const answer = this.#answer(packet, false, this.#budget.bytesAllowed(address, performance.now()));
     if (!answer) return;
@@ -122,7 +125,7 @@ export class DnsServer {
         }
         const length = Buffer.alloc(LENGTH_BYTES);
         length.writeUInt16BE(answer.length);
-        // A client that takes no answers gets no more of them.
+        // Backpressure: stop reading from a client that does not read its answers.
         if (!connection.write(Buffer.concat([length, answer]))) {
           connection.pause();
           return;
@@ -138,5 +141,5 @@ export class DnsServer {
   }
 }
 
-/** The client asks again. */
+/** Ignores a failed send, because the client will ask again. */
 function ignoreLoss(): void {}

@@ -1,7 +1,8 @@
 import type { Member } from '../../index.ts';
 import type { Trigger } from './lane.ts';
 
-// What Serf gives to its event handlers: scripts that were written for it run unchanged.
+// The environment and standard input that Serf gives its event handlers, so that scripts written for Serf run
+// unchanged.
 
 /** Variables for a script. Secrets of the agent are not handed on. */
 export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger: Trigger): NodeJS.ProcessEnv {
@@ -16,7 +17,7 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
   env['SERF_SELF_ROLE'] = text(self.tags['role'] ?? '');
   if (trigger.event === 'user') {
     env['SERF_USER_EVENT'] = trigger.user.name;
-    // Serf's logical time. hearsay has none, but the clock also grows from event to event.
+    // Serf's Lamport time. hearsay has none, but the wall clock also grows from event to event.
     env['SERF_USER_LTIME'] = String(Date.now());
   }
   return env;
@@ -29,7 +30,7 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
 export function input(trigger: Trigger): string | Uint8Array {
   if (trigger.event !== 'user') return trigger.members.map(line).join('');
   const { payload } = trigger.user;
-  // read of a shell wants a whole line.
+  // The shell's `read` needs a terminating newline.
   return payload.length === 0 || payload.at(-1) === 10 ? payload : Buffer.concat([payload, Buffer.from('\n')]);
 }
 
@@ -38,12 +39,12 @@ function line({ name, host, tags }: Member): string {
   return `${[name, host, tags['role'] ?? '', pairs.join(',')].map(field).join('\t')}\n`;
 }
 
-/** Members choose their names and tags: none may look like two fields, or like two members. */
+/** Names and tags are untrusted, so escape the separators of fields and of members. */
 function field(value: string): string {
   return value.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }
 
-/** No variable can hold a zero byte. */
+/** Makes a text safe for an environment variable, which cannot hold a zero byte. */
 function text(value: string): string {
   return value.replaceAll('\0', '');
 }

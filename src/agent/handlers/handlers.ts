@@ -9,7 +9,7 @@ import { toUserEvent } from './user-event.ts';
 
 /** A script that runs longer is killed. */
 const SCRIPT_MS = 60_000;
-/** How often members that were forgotten are looked for, ms. */
+/** How often the agent checks for members that the cluster has forgotten, ms. */
 const FORGOTTEN_MS = 10_000;
 
 interface HandlersLog {
@@ -18,9 +18,9 @@ interface HandlersLog {
 }
 
 /**
- * Runs the operator's scripts when something happens to members, with what Serf gives them. Each handler has
- * one process at a time; what happens meanwhile waits for its next run. Handlers come from the agent's
- * settings alone: whoever could set one over HTTP could run anything.
+ * Runs the operator's scripts on member events, with the same input that Serf gives its handlers. Each handler runs one
+ * process at a time, and events that occur meanwhile wait for its next run. Handlers come from the agent's settings
+ * alone: whoever could set one over HTTP could run anything.
  */
 export class Handlers {
   readonly #cluster: Cluster;
@@ -50,10 +50,7 @@ export class Handlers {
     });
   }
 
-  /**
-   * Takes other handlers from now on. Those that stay keep what waits for them; running scripts end by
-   * themselves.
-   */
+  /** Replaces the handlers. Unchanged handlers keep their queued events, and running scripts are left to finish. */
   replace(handlers: readonly Handler[]): void {
     const known = new Map(this.#lanes.map((lane) => [lane.handler.text, lane]));
     const wanted = new Map(handlers.map((handler) => [handler.text, handler]));
@@ -64,7 +61,10 @@ export class Handlers {
     this.#looking = setInterval(() => this.lookForForgotten(), FORGOTTEN_MS).unref();
   }
 
-  /** The cluster forgets members that are long gone, without an event. */
+  /**
+   * Finds the members that the cluster has forgotten. It forgets long-gone members without an event, so this has to
+   * poll.
+   */
   lookForForgotten(): void {
     if (this.#isClosed || this.#cluster.isStopped) return;
     const all = this.#cluster.members({ all: true });
@@ -73,7 +73,7 @@ export class Handlers {
     this.#gone = all.filter(({ status }) => status === 'dead' || status === 'left');
   }
 
-  /** A broadcast, also one that this agent has sent itself. */
+  /** Runs the handlers for a broadcast, including one that this agent has sent itself. */
   broadcast(data: Uint8Array): void {
     const event = toUserEvent(data);
     for (const lane of this.#lanes) {
@@ -88,7 +88,7 @@ export class Handlers {
     }
   }
 
-  /** Starts no script any more, waits for those that run, and kills them at the deadline. */
+  /** Stops starting scripts, waits for the running ones, and kills them at the deadline. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#looking);
@@ -121,7 +121,7 @@ export class Handlers {
   }
 
   async #work(lane: Lane): Promise<void> {
-    // Members that join together are one event: the first run begins when all that has come by now is there.
+    // Wait one turn, so that members which join together are passed to a single run.
     await new Promise((resolve) => setImmediate(resolve));
     for (let next = lane.take(); next.length > 0; next = lane.take()) {
       for (const trigger of next) {

@@ -2,7 +2,7 @@ import type { Member } from '../../index.ts';
 import type { Handler, MemberEvent } from './handler.ts';
 import type { UserEvent } from './user-event.ts';
 
-/** User events that wait for one handler. */
+/** Maximum number of user events that wait for one handler. */
 export const USER_EVENTS_MAX = 1024;
 
 /** What one run of a script is about. */
@@ -13,9 +13,8 @@ export type Trigger =
 type MemberChanges = Map<string, { readonly event: MemberEvent; readonly member: Member }>;
 
 /**
- * What waits for one handler while its script runs. Of each member only the latest event waits, so there are
- * never more than members, and all members with the same event are handed over in one run. User events wait
- * in their order.
+ * The events that wait for one handler while its script runs. Only the latest event of each member is kept, which
+ * bounds the queue, and all members with the same event are passed to one run. User events stay in order.
  */
 export class Lane {
   readonly handler: Handler;
@@ -36,12 +35,12 @@ export class Lane {
       this.#changes = new Map();
       this.#waiting.push(this.#changes);
     }
-    // The latest event goes to the end.
+    // Delete the entry first, so that the latest event goes to the end of the map's order.
     this.#changes.delete(member.name);
     this.#changes.set(member.name, { event, member });
   }
 
-  /** False when too many wait: then this one is dropped. */
+  /** Queues a user event. Returns false, and drops the event, when too many are waiting. */
   addUser(event: UserEvent): boolean {
     if (this.#users >= USER_EVENTS_MAX) return false;
     this.#users++;
@@ -49,7 +48,7 @@ export class Lane {
     return true;
   }
 
-  /** Takes out what is next: one run for each kind of event. Empty when nothing waits. */
+  /** Removes and returns the next triggers, one for each kind of event. Empty when nothing waits. */
   take(): Trigger[] {
     const next = this.#waiting.shift();
     if (next === undefined) return [];

@@ -1,6 +1,6 @@
 import type { HttpRequest, HttpResponse, Route } from './port.ts';
 
-/** A refusal. Its text is the answer, and says what to do. */
+/** An error that refuses a request. Its message becomes the response's body, and says what to do. */
 export class HttpError extends Error {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -21,7 +21,7 @@ export function text(body: string, status = 200, headers: Readonly<Record<string
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8', ...headers }, body: `${body}\n` };
 }
 
-/** One JSON a line, each sent when it is there. */
+/** Streams one JSON value per line, each as soon as it is available. */
 export function jsonLines(items: AsyncIterable<unknown>): HttpResponse {
   return { status: 200, headers: { 'content-type': 'application/x-ndjson' }, body: lines(items) };
 }
@@ -30,7 +30,7 @@ async function* lines(items: AsyncIterable<unknown>): AsyncGenerator<string> {
   for await (const item of items) yield `${JSON.stringify(item)}\n`;
 }
 
-/** Rejects also when the route throws at once. */
+/** Runs a route. If the route throws synchronously, the returned promise rejects. */
 export function answerOf(route: Route, request: HttpRequest): Promise<HttpResponse> {
   try {
     return Promise.resolve(route.handle(request));

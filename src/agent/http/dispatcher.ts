@@ -9,17 +9,17 @@ import { Router } from './router.ts';
 export interface Exchange {
   /** Runs the route. Never rejects. */
   run(body: Uint8Array, caller: Caller): Promise<HttpResponse>;
-  /** The answer was sent, or the client has gone. To be called once. */
+  /** Call this once, when the answer was sent or the client has disconnected. */
   end(): void;
 }
 
-/** A viewer that may connect. */
+/** The permission for a viewer (a WebSocket client) to connect. */
 export interface Admission {
   readonly channel: Channel;
   readonly query: URLSearchParams;
-  /** Protocol to agree on; '' when the viewer named none. */
+  /** The WebSocket subprotocol to accept; '' when the viewer named none. */
   readonly protocol: string;
-  /** The viewer has gone. To be called once. */
+  /** Call this once, when the viewer has disconnected. */
   end(): void;
 }
 
@@ -28,20 +28,18 @@ export interface DispatcherSetup {
   readonly channels: readonly Channel[];
   readonly gate: Gate;
   readonly limits: HttpLimits;
-  /** Hears of faults in routes. */
+  /** Called for unexpected errors in routes. */
   readonly onFault: (error: unknown, request: string) => void;
 }
 
-/**
- * What both servers do with a request, once they have read it: who may, which route, and what the answer is.
- */
+/** The request handling that both servers share: authorization, routing and the response. */
 export class Dispatcher {
   readonly limits: HttpLimits;
   readonly channels: ReadonlyMap<string, Channel>;
   readonly #router: Router;
   readonly #gate: Gate;
   readonly #onFault: DispatcherSetup['onFault'];
-  /** Requests and viewers under way, by address. Those of this machine are not counted. */
+  /** The number of open requests and viewers, by address. Those of this machine are not counted. */
   readonly #busy = new Map<string, number>();
 
   constructor({ routes, channels, gate, limits, onFault }: DispatcherSetup) {
@@ -52,7 +50,7 @@ export class Dispatcher {
     this.#onFault = onFault;
   }
 
-  /** Throws an HttpError when the request gets no further than its head. */
+  /** Throws an HttpError when the request is refused on its head alone. */
   begin(head: RequestHead): Exchange {
     const { path, query } = split(head);
     if (this.channels.has(path)) {
@@ -92,12 +90,12 @@ export class Dispatcher {
     };
   }
 
-  /** Without `await`, because thousands may wait here, and it would keep the whole request for each. */
+  /** No `await`, because thousands of requests may wait here, and each suspended function would retain its request. */
   #run(route: Route, request: HttpRequest): Promise<HttpResponse> {
     const { method, path } = request;
     return answerOf(route, request).then(
       (answer) => {
-        // The headers of a stream are all that HEAD can have of it.
+        // For a streaming answer, HEAD gets only the headers.
         const isStream = typeof answer.body === 'object' && !(answer.body instanceof Uint8Array);
         return method === 'HEAD' && isStream ? { ...answer, body: '' } : answer;
       },
@@ -142,7 +140,10 @@ export function tooSlow(ms: number): HttpError {
   return new HttpError(408, `A request has to arrive within ${ms / 1000} s.`);
 }
 
-/** `node:http` looks at the size itself; uWebSockets.js takes what fits into one read from the socket. */
+/**
+ * Splits the request's target into path and query, and checks the size of the head. `node:http` checks that size
+ * itself, but uWebSockets.js accepts whatever fits into one read from the socket.
+ */
 function split({ target, headers }: RequestHead): { path: string; query: string } {
   let bytes = target.length;
   for (const [name, value] of Object.entries(headers)) bytes += name.length + value.length;

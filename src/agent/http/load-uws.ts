@@ -1,6 +1,9 @@
 import { createRequire } from 'node:module';
 
-/** The part of uWebSockets.js that we use. It is not installed where this is compiled. */
+/**
+ * The part of uWebSockets.js that we use. Its types are declared here, because the package is not installed when
+ * hearsay is compiled.
+ */
 export interface Uws {
   App(): UwsApp;
   SSLApp(options: { key_file_name: string; cert_file_name: string }): UwsApp;
@@ -12,7 +15,7 @@ export interface Uws {
 export interface UwsApp {
   any(pattern: string, handler: (response: UwsResponse, request: UwsRequest) => void): UwsApp;
   ws(pattern: string, behavior: UwsBehavior): UwsApp;
-  /** Hears of each connection: 1 when it comes, -1 when it goes or becomes a WebSocket. */
+  /** Called for each connection: with 1 when it opens, and with -1 when it closes or becomes a WebSocket. */
   filter(callback: (response: UwsResponse, change: number) => void): UwsApp;
   listen(host: string, port: number, options: number, callback: (socket: object | false) => void): UwsApp;
   listen_unix(callback: (socket: object | false) => void, path: string): UwsApp;
@@ -20,7 +23,7 @@ export interface UwsApp {
   close(): UwsApp;
 }
 
-/** Lives as long as the callback that it was given to. */
+/** A request of uWebSockets.js. It is valid only during the callback that receives it. */
 export interface UwsRequest {
   getMethod(): string;
   getUrl(): string;
@@ -28,7 +31,7 @@ export interface UwsRequest {
   forEach(callback: (name: string, value: string) => void): void;
 }
 
-/** Lives until it is answered or aborted. */
+/** A response of uWebSockets.js. It is valid until it is ended or aborted. */
 export interface UwsResponse {
   writeStatus(status: string): UwsResponse;
   writeHeader(name: string, value: string): UwsResponse;
@@ -65,8 +68,8 @@ export interface UwsBehavior {
 }
 
 /**
- * Loads uWebSockets.js, an optional peer dependency: 90 MB of binaries, and not on npm under its own name.
- * Answers why when it is not there. `from`: the file that looks for it.
+ * Loads uWebSockets.js, an optional peer dependency: 90 MB of binaries, and not on npm under its own name. Returns the
+ * reason when it cannot be loaded. `from` is the file from which it is resolved.
  */
 export function loadUws(from: string = import.meta.url): Uws | string {
   try {

@@ -1,5 +1,5 @@
 /**
- * What stands between the agent and its HTTP server. Routes know only this file, so the same routes run on
+ * The interface between the agent and its HTTP server. Routes depend only on this file, so the same routes run on
  * uWebSockets.js and on `node:http`.
  */
 
@@ -31,7 +31,7 @@ export interface HttpResponse {
 
 export type HttpMethod = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-/** One thing that the agent can be asked. The OpenAPI document is written from these. */
+/** One HTTP endpoint of the agent. The OpenAPI document is generated from the routes. */
 export interface Route {
   readonly method: HttpMethod;
   /**
@@ -52,7 +52,7 @@ export interface Route {
   readonly query?: Readonly<Record<string, string>>;
   /** A file for browsers, which the OpenAPI document leaves out. */
   readonly isPage?: boolean;
-  /** An answer that is thrown is an HttpError, or a fault of ours: 500. */
+  /** A thrown HttpError becomes the answer. Any other exception is a bug, and gives 500. */
   handle(request: HttpRequest): HttpResponse | Promise<HttpResponse>;
 }
 
@@ -63,7 +63,7 @@ export interface Viewer {
   close(code: number, reason: string): void;
 }
 
-/** Viewers that connect to one path. All of them get what publish() sends. */
+/** The viewers that connect to one path. All of them get what publish() sends. */
 export interface Channel {
   readonly path: string;
   opened(viewer: Viewer, query: URLSearchParams): void;
@@ -72,7 +72,7 @@ export interface Channel {
 }
 
 export interface HttpServer {
-  /** Which one serves, and why: 'uws' or 'node'. */
+  /** Which server is in use: 'uws' or 'node'. `reason` says why. */
   readonly kind: 'uws' | 'node';
   readonly reason: string;
   /** `http://127.0.0.1:7380`, `unix:/run/hearsay/agent.sock`. */
@@ -84,9 +84,12 @@ export interface HttpServer {
   publish(path: string, text: string): void;
   /** How many viewers a path has. */
   viewers(path: string): number;
-  /** Only these tokens count from now on. */
+  /** Replaces the valid tokens. */
   replaceTokens(tokens: readonly string[]): void;
-  /** Uses another certificate when its files have changed. True when they have; throws when it is wrong. */
+  /**
+   * Reloads the certificate if its files have changed, and returns true if so. Throws when the new certificate is
+   * unusable.
+   */
   renewCertificate(): boolean;
   /** Takes no new requests, and lets running ones end until the deadline. */
   close(deadlineMs: number): Promise<void>;

@@ -6,12 +6,12 @@ export type Endpoint =
   | { readonly host: string; readonly port: number; readonly tls?: Certificate | undefined };
 
 export interface Certificate {
-  /** Files in the form PEM. */
+  /** PEM files. */
   readonly certFile: string;
   readonly keyFile: string;
 }
 
-/** What the two servers have in common, beneath what the agent sees of them. */
+/** The low-level interface that both servers implement, and on which the agent's HttpServer is built. */
 export interface ServerFace extends Pick<HttpServer, 'kind' | 'publish' | 'viewers' | 'close'> {
   /** Resolves with the port; rejects when the address is taken. To be called for each address. */
   listen(endpoint: Endpoint): Promise<number>;

@@ -11,20 +11,22 @@ import { outgoing, pump } from './outgoing.ts';
 import type { Channel, HttpResponse, Viewer } from './port.ts';
 import type { Endpoint, ServerFace } from './server-face.ts';
 
-/** Bodies up to this size are copied into the socket; of larger ones only what the client takes. */
+/**
+ * Bodies up to this size are copied into the socket at once. Larger ones are written only as fast as the client reads.
+ */
 const COPY_BYTES = 64 << 10;
 
 /**
- * What belongs to one viewer. uWebSockets.js copies its properties to the socket, where they would hide
- * methods of the same name: so there is only this one.
+ * The user data of a viewer's WebSocket. It has only one property, because uWebSockets.js copies its properties to the
+ * socket, where they would hide methods of the same name.
  */
 interface ViewerData {
   readonly seat: { readonly admission: Admission; viewer?: Viewer };
 }
 
 /**
- * uWebSockets.js. It ends the process when an answer is given later and nobody listens for the client's end,
- * or when something is written after that end; each request's Client takes care of both.
+ * The HTTP server built on uWebSockets.js. That library aborts the process when a response is deferred without an abort
+ * handler, or is written after the client has disconnected. Each request's Client guards against both.
  */
 export class UwsServer implements ServerFace {
   readonly kind = 'uws';
@@ -49,17 +51,15 @@ export class UwsServer implements ServerFace {
       this.#listening.push(socket);
       return 'path' in endpoint ? 0 : this.#uws.us_socket_local_port(socket);
     }
-    // It lets nobody take over a port that the system has chosen, not even renewCertificate().
+    // Choose the free port ourselves. renewCertificate() needs a shared port, and uWebSockets.js does not share one
+    // that the system has chosen.
     const port = endpoint.port || (await freePort(endpoint.host));
     const fixed = { ...endpoint, port };
     this.#secure.set(fixed, this.#open(fixed));
     return port;
   }
 
-  /**
-   * An app keeps its certificate, so another one takes its port. Connections stay with the one that they
-   * have.
-   */
+  /** An app cannot change its certificate, so a new app takes over its port. Open connections stay with the old app. */
   renewCertificate(): void {
     for (const [endpoint, socket] of this.#secure) {
       this.#uws.us_listen_socket_close(socket);
@@ -81,7 +81,7 @@ export class UwsServer implements ServerFace {
     else app.listen(endpoint.host, endpoint.port, this.#uws.LIBUS_LISTEN_EXCLUSIVE_PORT, onListen);
     if (!socket) {
       app.close();
-      // It does not say why. Nearly always the port is taken.
+      // uWebSockets.js gives no reason. Nearly always the port is taken.
       throw Object.assign(new Error('the address is taken'), { code: 'EADDRINUSE' });
     }
     this.#apps.push(app);
@@ -99,7 +99,7 @@ export class UwsServer implements ServerFace {
   }
 
   async close(deadlineMs: number): Promise<void> {
-    // It would close a socket twice, and the process would crash.
+    // Empty the list, because closing a socket twice would crash the process.
     for (const socket of [...this.#listening.splice(0), ...this.#secure.values()])
       this.#uws.us_listen_socket_close(socket);
     this.#secure.clear();
@@ -191,7 +191,7 @@ export class UwsServer implements ServerFace {
   }
 }
 
-/** One request, for as long as uWebSockets.js lets us touch it. */
+/** Wraps one request, and tracks whether uWebSockets.js still allows access to its response. */
 class Client {
   readonly caller = new Caller();
   readonly #response: UwsResponse;
@@ -235,7 +235,7 @@ class Client {
       if (isTaken) return;
       length += piece.byteLength;
       if (length > maxBytes) return finish(tooLarge(maxBytes));
-      // The memory of a piece is taken away after this call.
+      // The chunk's buffer is detached after this callback, so copy it.
       if (piece.byteLength > 0) pieces.push(new Uint8Array(piece.slice(0)));
       if (isLast) finish(pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces, length));
     });
@@ -275,11 +275,11 @@ class Client {
     if (!this.#isOver) this.#response.cork(() => this.#endWith(() => this.#response.end()));
   }
 
-  /** Resolves when the client has taken enough of it. */
+  /** Writes a piece, and resolves when the client has read enough for the next one. */
   #writePiece(piece: string | Uint8Array): Promise<void> {
     let isWritable = true;
     this.#response.cork(() => {
-      // A piece without bytes would mean the end.
+      // Skip an empty piece, because it would end the chunked response.
       if (piece.length > 0) isWritable = this.#response.write(piece);
     });
     if (isWritable) return Promise.resolve();
@@ -354,7 +354,7 @@ function headOf(response: UwsResponse, request: UwsRequest, isLocalSocket: boole
   const query = request.getQuery();
   const headers: Record<string, string> = {};
   request.forEach((name, value) => {
-    // As in Node: of headers that may be there once the first one counts.
+    // As in Node, the first value wins for headers that may occur only once.
     if (!(name in headers)) headers[name] = value;
     else if (!ONCE.has(name)) headers[name] += `, ${value}`;
   });

@@ -2,14 +2,16 @@ import type { ClusterStats } from '../../index.ts';
 import { counter, gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
 
-/** Programs whose dashboards and alerts can go on when hearsay takes their place. */
+/**
+ * Programs whose metric names hearsay can emit, so that their dashboards and alerts keep working when hearsay replaces
+ * them.
+ */
 export const COMPAT_NAMES = ['consul', 'nomad', 'mimir', 'loki', 'alertmanager'] as const;
 export type CompatName = (typeof COMPAT_NAMES)[number];
 
 /**
- * The metrics of a node under the names that another program gives them, as far as hearsay has the same
- * values. The names do not follow Prometheus' rules (`promtool check metrics` complains), so nobody gets them
- * who did not ask.
+ * The metrics of a node under the names that another program gives them, as far as hearsay has the same values. The
+ * names do not follow Prometheus' rules (`promtool check metrics` complains), so they are opt-in.
  */
 export function compatMetrics(like: CompatName, stats: ClusterStats): Metric[] {
   if (like === 'consul' || like === 'nomad') return hashicorpMetrics(like, stats);

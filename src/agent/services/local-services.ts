@@ -31,10 +31,10 @@ export const CHECKS_MAX = 10_000;
 /** Characters of a check's output that go into the log. */
 const LOGGED_CHARACTERS = 300;
 const ORDER: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
-/** Why a service, or all of them, takes a rest. Its check has this name in Consul, too. */
+/** Ids of the maintenance checks for one service and for the whole member. Consul uses the same ids. */
 const MAINTENANCE = { service: '_service_maintenance:', node: '_node_maintenance' } as const;
 
-/** The worst of all. Without any it is passing. */
+/** The worst status of these checks; 'passing' if there are none. */
 export function worstOf(checks: Iterable<{ readonly status: CheckStatus }>): CheckStatus {
   let worst = 0;
   for (const { status } of checks) worst = Math.max(worst, ORDER.indexOf(status));
@@ -42,8 +42,8 @@ export function worstOf(checks: Iterable<{ readonly status: CheckStatus }>): Che
 }
 
 /**
- * Services of other programs that this agent announces, and their checks. What the cluster hears of them is
- * the worst status of their checks, and of the checks of the whole member.
+ * Services of other programs that this agent announces, and their checks. The announced status of a service is the
+ * worst of its own checks and those of the whole member.
  */
 export class LocalServices {
   readonly #cluster: Cluster;
@@ -51,7 +51,7 @@ export class LocalServices {
   readonly #host: CheckHost;
   readonly #services = new Map<string, LocalService>();
   readonly #checks = new Map<string, LocalCheck>();
-  /** The same by service. '' has those of the whole member. */
+  /** The checks by service id. '' has the checks of the whole member. */
   readonly #byService = new Map<string, Map<string, LocalCheck>>();
   #last: Promise<unknown> = Promise.resolve();
   readonly #followers: (() => void)[] = [];
@@ -78,7 +78,7 @@ export class LocalServices {
     this.#onReport = listener;
   }
 
-  /** From now on this file follows every change. */
+  /** Saves every later change to this file. */
   keepIn(file: SavedFile): void {
     this.#file = file;
     this.follow(() => file.changed());
@@ -102,15 +102,15 @@ export class LocalServices {
     return [...this.#checks.values()];
   }
 
-  /** The checks that say how a service is: its own, and those of the whole member. */
+  /** The checks that determine a service's status: its own, and those of the whole member. */
   checksOf(serviceId: string): readonly RunningCheck[] {
     const checks = [...new Set(['', serviceId])].flatMap((id) => [...(this.#byService.get(id)?.values() ?? [])]);
     return checks.map(({ running }) => running);
   }
 
   /**
-   * Announces a service, or changes it. Checks that it had keep their results. `keepsChecks`: also those that
-   * the new definition does not have. Rejects with ERR_ARGUMENT_INVALID, and then changes nothing.
+   * Announces a service, or changes it. Existing checks keep their results. With `keepsChecks`, checks that the new
+   * definition lacks are kept too. Rejects with ERR_ARGUMENT_INVALID, and then changes nothing.
    */
   register(definition: ServiceDefinition, origin: Origin, keepsChecks = true): Promise<void> {
     return this.#inTurn(() => this.#register(definition, origin, keepsChecks));
@@ -121,7 +121,7 @@ export class LocalServices {
     return this.#inTurn(() => this.#deregister(id));
   }
 
-  /** Two programs may register the same service at the same time. */
+  /** Runs the steps one at a time, because two programs may register the same service concurrently. */
   #inTurn<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#last.then(step);
     this.#last = result.catch(() => undefined);
@@ -162,7 +162,10 @@ export class LocalServices {
     return true;
   }
 
-  /** False when it belongs to a service that is not here. Throws ERR_ARGUMENT_INVALID. */
+  /**
+   * Registers a check. Returns false when it belongs to a service that this agent does not have. Throws
+   * ERR_ARGUMENT_INVALID.
+   */
   registerCheck(definition: CheckDefinition, origin: Origin, reportedAt?: number): boolean {
     if (definition.serviceId !== '' && !this.#services.has(definition.serviceId)) return false;
     this.#assertCapacity([definition]);
@@ -181,7 +184,9 @@ export class LocalServices {
     return true;
   }
 
-  /** A program says how it is. 'not ttl': the agent finds out by itself. */
+  /**
+   * Takes the status that a program reports for a TTL check. Returns 'not ttl' for a check that the agent runs itself.
+   */
   report(checkId: string, status: CheckStatus, output: string): 'done' | 'unknown' | 'not ttl' {
     const check = this.#checks.get(checkId)?.running;
     if (!check) return 'unknown';
@@ -192,8 +197,8 @@ export class LocalServices {
   }
 
   /**
-   * Takes a service out of use, or all of this agent, until it is switched off. False when there is no such
-   * service.
+   * Switches maintenance mode on or off for a service, or with '' for all services of this agent. Returns false when
+   * there is no such service.
    */
   setMaintenance(serviceId: string, isOn: boolean, reason: string): boolean {
     if (serviceId !== '' && !this.#services.has(serviceId)) return false;
@@ -260,7 +265,7 @@ export class LocalServices {
     if (others?.size === 0) this.#byService.delete(serviceId);
   }
 
-  /** '': the whole member, and so all services. */
+  /** Updates the announced status of a service. A `serviceId` of '' means the whole member, and so all its services. */
   #update(serviceId: string, isNew: boolean): void {
     const one = this.#services.get(serviceId);
     for (const { definition, registration } of serviceId === '' ? this.services : one ? [one] : []) {
@@ -316,7 +321,7 @@ function maintenanceId(serviceId: string): string {
   return serviceId === '' ? MAINTENANCE.node : `${MAINTENANCE.service}${serviceId}`;
 }
 
-/** '' is the whole member. */
+/** Builds the maintenance check of a service, or of the whole member if `serviceId` is ''. */
 export function maintenanceCheck(serviceId: string, reason: string): CheckDefinition {
   return {
     id: maintenanceId(serviceId),

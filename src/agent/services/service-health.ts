@@ -1,33 +1,36 @@
 import type { Cluster, Instance, Registry } from '../../index.ts';
 
-/** Changes are compared together after this time, ms, because a service may have thousands of instances. */
+/**
+ * Changes are collected for this long and then evaluated together, ms, because a service may have thousands of
+ * instances.
+ */
 const SETTLE_MS = 100;
 
 /** A service as an operator sees it. */
 export interface ServiceState {
   readonly name: string;
-  /** Those of living members, whatever their status. */
+  /** The instances on living members, whatever their status. */
   readonly instances: readonly Instance[];
-  /** Those whose member has failed. The registry no longer has them. */
+  /** The instances whose member has failed. The registry no longer has them. */
   readonly lost: readonly Instance[];
-  /** No instance passes its checks. A member that is only suspected does not make it so. */
+  /** True when no instance passes its checks. An instance whose member is only suspected still counts as passing. */
   readonly isDown: boolean;
 }
 
-/** Hears that the checks of an instance have another result than `before`. */
+/** Called when the status of an instance's checks has changed from `before`. */
 export type CheckListener = (instance: Instance, before: Instance['ownStatus']) => void;
 
 interface Tracked {
   instances: ReadonlyMap<string, Instance>;
   hasPassing: boolean;
-  /** The oldest first. */
+  /** The instances of failed members, the oldest first. */
   readonly lost: Map<string, Instance>;
 }
 
 /**
- * Remembers the instances that failed members took with them, so that a service does not vanish when its last
- * instance crashes. One is remembered until its member is back, pruned or forgotten, or until a new instance
- * of the service takes its place.
+ * Remembers the instances of failed members, so that a service does not vanish when its last instance crashes. An
+ * instance is remembered until its member is back, pruned or forgotten, or until a new instance of the service replaces
+ * it.
  */
 export class ServiceHealth {
   readonly #cluster: Pick<Cluster, 'member'>;
@@ -47,7 +50,7 @@ export class ServiceHealth {
     registry.follow((name) => this.#touch(name));
   }
 
-  /** `changed`: any service has changed. Returns a function that ends this. */
+  /** `changed` is called when any service has changed. Returns a function that unsubscribes. */
   follow(checked: CheckListener, changed: () => void = () => undefined): () => void {
     const listener = { changed, checked };
     this.#listeners.add(listener);
@@ -77,7 +80,7 @@ export class ServiceHealth {
     );
   }
 
-  /** Brings everything up to date first. */
+  /** Returns the names of all services, after processing any pending changes. */
   #names(): string[] {
     this.#settle();
     for (const [name, { instances, lost }] of this.#services) {

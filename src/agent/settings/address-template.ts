@@ -1,5 +1,5 @@
-// The usual part of go-sockaddr, the template language of the addresses in Consul's files.
-// `make interop ARGS=sockaddr` compares it with that library.
+// The commonly used subset of go-sockaddr, the template language for addresses in Consul's files.
+// `make interop ARGS=sockaddr` compares this implementation with that library.
 import { type Addresses, ownAddresses } from './templates/interfaces.ts';
 import { lookUp, refusal } from './templates/refusal.ts';
 import { isForwardable, isSpecial, select } from './templates/select.ts';
@@ -12,7 +12,7 @@ const routable = (all: Addresses): Addresses => sorted(all.filter(isForwardable)
 const privateOf = (all: Addresses): Addresses => routable(all).filter(isSpecial);
 const publicOf = (all: Addresses): Addresses => routable(all).filter((one) => !isSpecial(one));
 
-/** These begin a pipeline. */
+/** The functions with which a pipeline can begin. */
 const SOURCES: Record<string, Step> = {
   GetPrivateIP: (all) => first(privateOf(all)),
   GetPublicIP: (all) => first(publicOf(all)),

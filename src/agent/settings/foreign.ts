@@ -4,14 +4,14 @@ import type { SettingName } from './table.ts';
 // Keys in the files of Serf and Consul that are not simply other names of our settings (see `aliases` in
 // table.ts). An existing folder of either program can be given to --config: what has no effect is a warning.
 
-/** Keys whose value becomes that of a setting after a translation. */
+/** Keys of Serf or Consul that map to one of our settings, each with the function that converts its value. */
 export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
   role: ['tags', (role) => ({ role })],
   encrypt: ['keys', (key) => (key === '' ? [] : key)],
   log_json: ['logFormat', (isJson) => (parseBoolean(isJson) ? 'json' : 'auto')],
 };
 
-/** Generated files have null for what is not set. In two keys, Consul reads an empty text so too. */
+/** Generated files use null for unset keys. For two keys, Consul also treats an empty string as unset. */
 export function isUnset(key: string, value: unknown): boolean {
   return value === null || (value === '' && /^(advertise_addr|node_name)$/i.test(key));
 }
@@ -24,7 +24,7 @@ const NO_WAN = 'datacenters are zones of one cluster; see "zone"';
 const TO_STDERR = 'the log goes to standard error, from where systemd takes it';
 const PROMETHEUS = 'metrics are at /metrics, for Prometheus';
 
-/** Why a key has no effect, with the keys that this is true for. A star stands for any ending. */
+/** Each entry is a reason why keys have no effect, and the keys to which it applies. A star matches any suffix. */
 type Reasons = readonly (readonly [why: string, keys: string])[];
 
 const SERF: Reasons = [

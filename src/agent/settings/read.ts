@@ -113,7 +113,10 @@ class SettingsReader {
     }
   }
 
-  /** A file that a setting names is in use, although it holds no settings. */
+  /**
+   * Warns about the skipped files of settings folders, except for those that a setting names. Such a file is in use,
+   * although it holds no settings.
+   */
   #nameSkipped({ keysFile, httpTokens, httpCertificate, httpKey, dataDir }: Settings): void {
     const history = keysFile && historyPath(keysFile);
     const used = [keysFile, history, httpTokens, httpCertificate, httpKey, dataDir].map(
@@ -135,7 +138,10 @@ class SettingsReader {
     }
   }
 
-  /** Keys of other programs come first: Consul's `verify_incoming` is about TLS, unlike `verifyIncoming`. */
+  /**
+   * Applies one key of a file. The keys of other programs are matched first, because Consul's `verify_incoming` is
+   * about TLS, unlike `verifyIncoming`.
+   */
   #take({ key, value }: Entry, from: string): void {
     const why = whyUnused(key);
     const translated = Object.hasOwn(TRANSLATED, key.toLowerCase()) ? TRANSLATED[key.toLowerCase()] : undefined;
@@ -157,7 +163,7 @@ class SettingsReader {
   }
 }
 
-/** Lists and pairs are put together; of the rest the last one counts. */
+/** Lists and pairs are merged. For all other settings the last value wins. */
 function merged(name: SettingName, before: unknown, value: unknown): unknown {
   const { merge } = (SETTINGS[name] as Setting).kind;
   return merge && before !== undefined ? merge(before, value) : value;

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * Where the agents of this machine have their unix sockets. Each user has a folder that nobody else may
- * enter, so the rights of the folder and of the socket say who may steer an agent.
+ * Where the agents of this machine have their unix sockets. Each user has a folder that nobody else may enter, so the
+ * permissions of the folder and of the socket decide who may control an agent.
  */
 
 /** The port of the first agent's HTTP server. */
@@ -14,17 +14,23 @@ export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
-/** On Windows an agent has a named pipe, and an empty file in the place of its socket, by which it is found. */
+/**
+ * The prefix of an agent's named pipe on Windows. An empty file takes the place of the socket there, so that commands
+ * can find the agent.
+ */
 const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
-/** A longer name is shortened, and gets a hash of so many characters. */
+/**
+ * The longest name that is used unchanged, and the length of the hash that is appended to a shortened one, in
+ * characters.
+ */
 const NAME_CHARACTERS = 32;
 const HASH_CHARACTERS = 8;
 const CONNECT_MS = 1000;
 
 export interface LocalAgent {
-  /** Name of the socket's file without its ending: the agent's name as far as a file can have it. */
+  /** The socket's file name without its extension: the agent's name, sanitized for use as a file name. */
   readonly name: string;
   readonly socket: string;
 }
@@ -36,7 +42,9 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(tmpdir(), `hearsay-${process.getuid?.() ?? 'user'}`);
 }
 
-/** The folder for state that survives a restart, if any. systemd names that of a service (StateDirectory=hearsay). */
+/**
+ * The folder for state that survives a restart, if any. For a service, systemd provides it (StateDirectory=hearsay).
+ */
 export function dataFolder({ dataDir }: { readonly dataDir?: string | undefined }): string | undefined {
   return dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
 }
@@ -57,7 +65,7 @@ function nameBytesMaxIn(folder: string): number {
   return PATH_BYTES_MAX - Buffer.byteLength(join(folder, SUFFIX));
 }
 
-/** A member's name as far as a file can have it. */
+/** A member's name, sanitized and shortened for use as a file name. */
 function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
   if (plain === name && name.length <= bytesMax) return name;
@@ -101,12 +109,12 @@ function socketsIn(folder: string): (LocalAgent & { readonly since: number })[] 
         return { name, socket: process.platform === 'win32' ? PIPE + name : path, since: statSync(path).mtimeMs };
       });
   } catch {
-    // There is no such folder, or it is none of ours.
+    // The folder does not exist, or does not belong to us.
     return [];
   }
 }
 
-/** Whether somebody listens. The socket of an agent that was killed is still there, and refuses. */
+/** Whether a process listens on the socket. The socket file of a killed agent still exists, but refuses connections. */
 export function answers(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect(socket);
@@ -125,7 +133,7 @@ export async function removeStale(socket: string): Promise<void> {
   if (!(await answers(socket))) rmSync(fileOf(socket), { force: true });
 }
 
-/** Lets those find and use a listening socket whom `mode` allows. */
+/** Makes a listening socket discoverable and usable by the users that `mode` allows. */
 export function publish(socket: string, mode: number): void {
   if (process.platform === 'win32') writeFileSync(fileOf(socket), '');
   else chmodSync(socket, mode);

@@ -3,9 +3,9 @@ import type { Change, Dictionaries, MemberColumns, StateLetter } from './message
 
 const STATES: Readonly<Record<Member['status'], StateLetter>> = { alive: 'a', suspect: 's', dead: 'f', left: 'l' };
 const FORGOTTEN: StateLetter = '-';
-/** Changes of a round trip below this share are not worth a message. */
+/** A round trip is sent to viewers again only when it has changed by at least this fraction. */
 const TRIP_SHARE = 0.1;
-/** So many empty places and unused words are always fine. */
+/** Up to this many empty rows and unused dictionary entries never count as waste. */
 const WASTE_MIN = 1000;
 
 /** What viewers receive about one member. */
@@ -18,14 +18,14 @@ interface Row {
   service: number;
   version: number;
   trip: number;
-  /** What these were made of. As long as it is the same object, nothing has changed. */
+  /** The Member from which this row was made. As long as it is the same object, nothing has changed. */
   source: Member | undefined;
 }
 
 /** The parts of a Change that are about members. */
 export type MemberChange = Pick<Change, 'added' | 'dictionaries' | 'states' | 'updates'>;
 
-/** Texts that many members share, by their place. */
+/** Strings that many members share, referenced by index. */
 class Dictionary {
   readonly texts: string[] = [''];
   readonly #places = new Map([['', 0]]);
@@ -59,7 +59,7 @@ export class Columns {
     return this.#ids.get(name) ?? -1;
   }
 
-  /** True when most rows or words belong to removed members, so that the ids should be reassigned. */
+  /** True when most rows or dictionary entries belong to removed members, so that the ids should be reassigned. */
   get isWasteful(): boolean {
     const words = Math.max(...Object.values(this.#dictionaries).map(({ texts }) => texts.length));
     const used = this.#rows.length - this.#empty;
@@ -77,8 +77,8 @@ export class Columns {
   }
 
   /**
-   * Takes over what the cluster says now, and answers what is different. `since`: when something happened to
-   * a member, as far as it is known.
+   * Updates the rows from the current members, and returns the differences. `since` returns the time of a member's last
+   * known event.
    */
   update(members: readonly Member[], since: (name: string) => number): MemberChange {
     if (members === this.#members) return {};
@@ -122,7 +122,7 @@ export class Columns {
       const id = this.idOf(name);
       const row = this.#rows[id];
       const trip = Math.round(100 * ms);
-      // The estimate for a member that is gone only follows the drift of our own coordinate.
+      // Skip members that are gone, because their estimate changes only with the drift of our own coordinate.
       if (!row || row.state === 'f' || row.state === 'l' || Math.abs(trip - row.trip) <= TRIP_SHARE * row.trip)
         continue;
       row.trip = trip;
@@ -181,7 +181,7 @@ export class Columns {
     const isNew = row.state === FORGOTTEN;
     if (isNew) this.#empty--;
     row.state = state;
-    // A member may have been alive long before this agent heard of it.
+    // For a new member, prefer its start time, because it may have been alive long before this agent heard of it.
     row.since = isNew && state === 'a' ? Math.min(startedAt ?? since(name), since(name)) : since(name);
     return true;
   }

@@ -1,31 +1,34 @@
 import type { Agreement, Cluster, SuspicionReport } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 
-/** Time between two looks. */
+/** Interval between two inquiries, ms. */
 const LOOK_MS = 10_000;
 /**
- * The same after the number of members has changed by more than a share, so that the answers no longer fit.
+ * The shorter interval after the member count has changed by more than CHANGED_SHARE, which makes the answers stale.
  */
 const LOOK_AGAIN_MS = 1000;
 const CHANGED_SHARE = 0.01;
-/** While a member has time left to answer, others may confirm the suspicion at any moment. */
+/**
+ * The polling interval while a suspicion is open, ms. It is short because other members may confirm the suspicion at
+ * any moment.
+ */
 const WAITING_MS = 250;
 
 /**
- * What the member table does not say. The engine is asked for it, and it asks other members whether they
- * agree. Only while somebody looks.
+ * Data that the member table lacks. It comes from the engine, which also asks other members whether they agree. It is
+ * fetched only while a viewer is connected.
  */
 export class Inquiries {
   /** Lifeguard's score of this member. */
   health = 0;
-  /** With the time when it was known. */
+  /** The latest result of asking members whether they agree, with the time of that result. */
   agreement: (Agreement & { readonly at: number }) | undefined;
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #isWatched: () => boolean;
   readonly #onUpdate: () => void;
   readonly #living: () => number;
-  /** How many members lived when they were asked whether they agree. */
+  /** The number of living members at the time when they were asked whether they agree. */
   #askedOf = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
@@ -45,7 +48,7 @@ export class Inquiries {
     this.#onUpdate = onUpdate;
   }
 
-  /** The agreement is about other members than there are now. */
+  /** True when the member count has changed too much since the agreement was measured. */
   get isOutdated(): boolean {
     return Math.abs(this.#living() - this.#askedOf) > CHANGED_SHARE * this.#askedOf;
   }
@@ -68,7 +71,7 @@ export class Inquiries {
     this.#onUpdate();
   }
 
-  /** Somebody is suspected, or it ended; or a new viewer knows nothing yet. */
+  /** Call this when a suspicion has begun or ended, or when a new viewer has connected. */
   async lookAtSuspicions(): Promise<void> {
     if (this.#isAskingForSuspicions || !this.#isWatched()) return;
     this.#isAskingForSuspicions = true;
@@ -86,7 +89,7 @@ export class Inquiries {
     if (this.waiting.length > 0) this.#clock.after(WAITING_MS, () => void this.lookAtSuspicions());
   }
 
-  /** Estimated round trips, ms, once. */
+  /** Returns the estimated round trips, ms, and clears them. */
   takeTrips(): ReadonlyMap<string, number> {
     const trips = this.#trips ?? new Map();
     this.#trips = undefined;

@@ -24,17 +24,17 @@ import { problemsOf } from './shard-words.ts';
 import { beginningOf, instanceText } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
-/** Changes are put together for this long. The first one after a quiet time goes out at once. */
+/** Changes are batched for this long, ms. The first change after an idle period is sent at once. */
 export const CHANGE_MS = 250;
-/** The same while nobody looks. */
+/** The batching time while no viewer is connected, ms. */
 const UNWATCHED_MS = 5000;
 /** A viewer hears something at least this often. */
 const HEARTBEAT_MS = 2000;
-/** How long a snapshot is given out, although there have been changes. Viewers get these too. */
+/** How long a snapshot is reused after there have been changes, ms. Viewers get those changes separately. */
 const SNAPSHOT_MS = 1000;
 /** Changes since the snapshot that are kept for new viewers. */
 const RECENT_MAX = 64;
-/** Members that do not agree, and services that are down, of which viewers hear the names. */
+/** Maximum number of disagreeing members, and of down services, whose names are sent to viewers. */
 const NAMED_MAX = 16;
 
 const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
@@ -56,9 +56,9 @@ export interface PackedSnapshot {
 }
 
 /**
- * What viewers see of the cluster. There is one view for all of them, so what it costs does not depend on how
- * many there are: the members are read from shared memory, a change is written once, a snapshot is compressed
- * once. The engine's thread is asked for three small things every ten seconds, only while somebody looks.
+ * What viewers see of the cluster. There is one view for all of them, so what it costs does not depend on how many
+ * there are: the members are read from shared memory, a change is written once, a snapshot is compressed once. The
+ * engine's thread is asked for three small things every ten seconds, and only while a viewer is connected.
  */
 export class View implements Channel {
   readonly path = LIVE_PATH;
@@ -85,7 +85,7 @@ export class View implements Channel {
   #snapshot: (PackedSnapshot & { readonly number: number; readonly madeAt: number }) | undefined;
   /** Changes since the snapshot, for viewers that have it. */
   #recent: string[] = [];
-  /** There was something else than heartbeats since the snapshot. */
+  /** True when a change other than a heartbeat has been sent since the snapshot. */
   #isOutdated = false;
 
   constructor(agent: AgentContext, clock: Clock) {
@@ -139,7 +139,7 @@ export class View implements Channel {
     if (this.#snapshot && (!this.#isOutdated || now - this.#snapshot.madeAt < SNAPSHOT_MS)) return this.#snapshot;
     const json = JSON.stringify(this.#describe());
     const packed = compress(json);
-    // Whoever waits for it hears of it.
+    // The error reaches the callers that await the snapshot.
     packed.catch(() => undefined);
     this.#snapshot = {
       etag: `"${this.#run}-${this.#number}"`,
@@ -173,7 +173,7 @@ export class View implements Channel {
     };
   }
 
-  /** While nobody looks, changes are not read as they come. */
+  /** Reads the pending changes now. While no viewer is connected, they are not read as they arrive. */
   #refresh(): void {
     if (this.#clock.now() - this.#changedAt >= CHANGE_MS) this.#change();
   }
@@ -189,7 +189,8 @@ export class View implements Channel {
         continue;
       }
       if (event.type === 'message') {
-        // Nobody reads more than this, and programs may send any number.
+        // Limit the queue, because viewers never get more events than this, and programs may send any number of
+        // messages.
         if (this.#events.length < EVENTS_MAX)
           this.#add({ at, kind: 'message', name: event.message.from, text: shownText(event.message.data) });
       } else if (event.type === 'conflict') {
@@ -215,7 +216,7 @@ export class View implements Channel {
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
   }
 
-  /** Makes a change after so many ms, or earlier when one is due earlier. */
+  /** Schedules the next change in `waitMs`, unless one is already due earlier. */
   #schedule(waitMs: number): void {
     const at = this.#clock.now() + Math.max(0, waitMs);
     if (this.#cancelTimer && this.#timerAt <= at) return;
@@ -255,7 +256,7 @@ export class View implements Channel {
     };
     this.#summary = summary;
     const hasUpdate = Object.keys(update).length > 0;
-    // A heartbeat, and what was found by asking, do not hold up the next change.
+    // Only member changes and events start the batching delay. Heartbeats and the results of inquiries do not.
     if (Object.keys(members).length + events.length > 0) this.#changedAt = this.#clock.now();
     if (!hasUpdate && this.#viewers === 0) return;
     this.#isOutdated ||= hasUpdate;
@@ -276,7 +277,7 @@ export class View implements Channel {
     this.#recent = [];
   }
 
-  /** Viewers notice the other run, and get a new snapshot. */
+  /** Starts a new run. Viewers notice the changed `run`, and fetch a new snapshot. */
   #beginAnew(): void {
     const before = this.#columns;
     this.#columns = new Columns();

@@ -17,7 +17,7 @@ export interface EventLimits {
   readonly messages: number;
   /** Bytes of the payloads of messages. */
   readonly messageBytes: number;
-  /** Number of events about members, per member, before they are merged. */
+  /** Number of waiting events about members above which the events of each member are merged. */
   readonly memberEvents: number;
 }
 
@@ -39,7 +39,7 @@ export interface EventStats {
    */
   messagesDropped: number;
   /**
-   * Events about members that were left out, because later ones about the same member say the same (see
+   * Events about members that were left out, because later events about the same member supersede them (see
    * MergedEvents).
    */
   memberEventsMerged: number;
@@ -52,21 +52,23 @@ interface Handed {
 }
 
 /**
- * Keeps events until the program has taken earlier ones. So the program unpacks only few events per turn,
- * however late it is. The number of waiting events is limited, because the network decides how many arrive.
- * Above the limit, the newest messages are dropped and counted. Events about members are never dropped: when
- * many wait, they are merged, so that only a few per member remain.
+ * Holds events until the program has taken earlier ones, so that it unpacks only a few per turn, however far behind it
+ * is. The number of waiting events is limited, because the network decides how many arrive. Above the limit, the newest
+ * messages are dropped and counted. Events about members are never dropped: when many wait, they are merged, so that
+ * only a few per member remain.
  */
 export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };
   readonly #send: (events: readonly RuntimeEvent[], taken: () => void) => void;
   readonly #limits: EventLimits;
   readonly #waiting: RuntimeEvent[] = [];
-  /** Events that came later, when too many events about members were waiting. */
+  /** Holds the events that arrived while too many events about members were already waiting. */
   readonly #merged = new MergedEvents();
   /** Waiting events that count against `messages`, and those that the program has not taken yet. */
   #droppable = 0;
-  /** Payloads of events that are counted already, and still to come in this turn. */
+  /**
+   * The payloads of events that have already been counted against the limits, and will be pushed later in this turn.
+   */
   readonly #reserved = new Set<Uint8Array>();
   #memberEvents = 0;
   #untaken = 0;

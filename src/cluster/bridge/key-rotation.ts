@@ -10,8 +10,8 @@ const FAILED = 'has failed, and would come back with the old key';
 /** Options of a change of the keys on all members. */
 export interface KeyChangeOptions {
   /**
-   * Go on without members that have failed or do not answer. They are cut off until they start with the new
-   * key. Default false.
+   * Continue without members that have failed or do not answer. Those members are cut off until they restart with the
+   * new key. Default false.
    */
   readonly force?: boolean | undefined;
 }
@@ -35,7 +35,7 @@ export interface KeySurvey {
     readonly fingerprint: string;
     /** How many members have it. */
     readonly members: number;
-    /** How many of them encrypt with it. */
+    /** How many members use it as their primary key, with which they encrypt. */
     readonly primaryOf: number;
   }[];
   /** Members that have not answered, or cannot. */
@@ -46,7 +46,7 @@ export interface KeySurvey {
 export interface KeyPort {
   /** Names of the living members. */
   members(): readonly string[];
-  /** Names of the members that have failed and that nobody has given up. */
+  /** Names of the members that have failed and have not been pruned. */
   failed(): readonly string[];
   ask(request: AskRequest): Promise<AskResult>;
 }
@@ -80,7 +80,7 @@ export async function stepOnAll(
   return change.result;
 }
 
-/** Removes a key from all members, or from none. While one member encrypts with it, the others need it. */
+/** Removes a key from all members, or from none. No member may remove it while any member still encrypts with it. */
 export async function removeFromAll(fingerprint: string, port: KeyPort, isForced: boolean): Promise<KeyRotation> {
   const change = new Change(port, isForced);
   for (const [name, [primary]] of await change.list())
@@ -126,8 +126,8 @@ class Change {
   }
 
   /**
-   * The fingerprints of each member, the primary first. Also collects the failed members that they remember:
-   * this node may have started after a partition began.
+   * Returns the key fingerprints of each member, the primary first. Also collects the failed members that the others
+   * remember, because this node may have started after a partition began.
    */
   async list(): Promise<Map<string, readonly string[]>> {
     const answers = await this.ask(Uint8Array.of(KEY_STEP.list, 1));

@@ -9,15 +9,18 @@ import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello } from './bridge.ts';
 import type { BroadcastMode } from './delivery.ts';
 
-/** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */
+/**
+ * Maximum number of calls that are passed to the engine before its timers and sockets get to run. This is a few ms of
+ * work.
+ */
 const CALLS_PER_TURN = 32;
-/** The messages of a batch that cost the engine about as much as one call. */
+/** This many messages of a batch cost the engine about as much as one call. */
 const MESSAGES_PER_CALL = 64;
-/** Open streams of send() to one member: half of what it accepts from one host. */
+/** Maximum number of open send() streams to one member. This is half of what a member accepts from one machine. */
 const STREAMS_PER_MEMBER = 16;
-/** A member that has accepted no stream for this long when one fails is unreachable, ms. */
+/** When a stream fails and its member has accepted no stream for this long, the member counts as unreachable, ms. */
 const UNREACHABLE_MS = 1000;
-/** Memory of all unsettled calls of send() and broadcast(), and what a call needs beside its data, bytes. */
+/** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per call, bytes. */
 export const SEND_QUEUE_BYTES = 1024 * 1024 * 1024;
 export const CALL_BYTES = 2048;
 
@@ -31,11 +34,14 @@ interface Call {
   readonly reject: (error: unknown) => void;
 }
 
-/** Calls that stay in order: the broadcasts, the datagrams, or the streams to one member. */
+/**
+ * A queue of calls that stay in order. There is one lane for broadcasts, one for datagrams, and one for the streams to
+ * each member.
+ */
 interface Lane {
   readonly key: string;
   readonly waiting: Fifo<Call>;
-  /** Calls that the engine has, and how many it may have. */
+  /** The number of calls in flight at the engine, and its limit. */
   open: number;
   readonly openMax: number;
   /** When a call last succeeded, or the lane was opened. */
@@ -52,7 +58,7 @@ export class PacedBridge implements Bridge {
   readonly #bytesMax: number;
   readonly #onClose: (() => void) | undefined;
   readonly #lanes = new Map<string, Lane>();
-  /** Lanes with a call that may start. They take turns. */
+  /** The lanes that have a call ready to start. They are served round-robin. */
   readonly #ready = new Set<Lane>();
   #callsLeft = CALLS_PER_TURN;
   #bytes = 0;
@@ -113,7 +119,7 @@ export class PacedBridge implements Bridge {
   }
 
   async #queue(name: Outgoing, key: string, openMax: number, data: Uint8Array, args: Call['args']): Promise<unknown> {
-    // The engine refuses it, and names the limit.
+    // Pass an oversized message on, so that the engine refuses it with an error that names the limit.
     if (data.length > STREAM_LIMITS.userBytes) return this.#bridge.call(name, ...args);
     const isBatch = name === 'broadcast' && (args[1] as BroadcastMode).isBatch;
     const messages = isBatch ? countEntries(data) : 1;
@@ -135,7 +141,7 @@ export class PacedBridge implements Bridge {
     }
   }
 
-  /** Starts the calls that may start. `changed` has a new call, or one of its calls has ended. */
+  /** Starts the calls that may start. `changed` is a lane that has got a new call, or in which a call has ended. */
   #proceed(changed?: Lane): void {
     if (changed?.waiting.size) this.#ready.add(changed);
     else if (changed?.open === 0) this.#lanes.delete(changed.key);
@@ -172,7 +178,7 @@ export class PacedBridge implements Bridge {
       (error: unknown) => {
         lane.open--;
         reject(error);
-        // Each waiting stream would run into the same timeout, 16 at a time.
+        // Fail the waiting streams too, or each would run into the same timeout, 16 at a time.
         const isUnreachable =
           (error as HearsayError).code === 'ERR_STREAM_FAILED' && this.#clock.now() - lane.workedMs >= UNREACHABLE_MS;
         if (isUnreachable) while (lane.waiting.size > 0) lane.waiting.shift()?.reject(error);
@@ -187,7 +193,7 @@ export class PacedBridge implements Bridge {
     return true;
   }
 
-  /** Gives queued messages the first half of the timeout. 0 is no timeout. */
+  /** Waits up to half of the timeout for queued messages to be sent, and then leaves. A timeout of 0 means none. */
   async #leave(timeoutMs: number): Promise<boolean> {
     const beganMs = this.#clock.now();
     let cancel: (() => void) | undefined;

@@ -1,12 +1,15 @@
 import { payloadBytes } from '../../protocol/base/events.ts';
 import type { RuntimeEvent } from './change-log.ts';
 
-/** Places in the memory that both threads share: batches that were taken, and whether the engine waits. */
+/** Indexes into the shared memory: the number of batches taken, and whether the engine waits for a receipt. */
 const TAKEN = 0;
 const AWAITED = 1;
 /** Bytes of this memory. */
 export const RECEIPTS_BYTES = 8;
-/** A larger payload counts noticeably against the outbox's limit, so its receipt must not be late. */
+/**
+ * Payloads of at least this many bytes get their receipt at once, because they count noticeably against the outbox's
+ * limit.
+ */
 const PROMPT_FROM_BYTES = 16_384;
 
 /**
@@ -39,7 +42,7 @@ export class Receipts {
         untaken.shift()?.taken();
       }
       Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
-      // The program may have taken one before it could see that.
+      // The program may have taken a batch before it could see that the engine waits.
     } while (this.#hasUncollected);
   }
 

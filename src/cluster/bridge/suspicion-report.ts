@@ -13,7 +13,7 @@ export interface SuspicionReport
   })[];
 }
 
-/** `epochMs`: the time of the wall clock when the engine's clock was 0. */
+/** Converts the engine's records to reports. `epochMs` is the wall-clock time at which the engine's clock was 0. */
 export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: number): SuspicionReport[] {
   return records.map(({ startMs, steps, ...record }) => ({
     ...record,
@@ -22,12 +22,14 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
   }));
 }
 
-/** Smaller differences between the two clocks are jitter, ms. */
+/**
+ * The epoch counts as unchanged if it has moved by less than this, because that is jitter between the two clocks, ms.
+ */
 const EPOCH_JITTER_MS = 1000;
 
 /**
- * Keeps the epoch until the wall clock is set. Its milliseconds differ from call to call, but a suspicion is
- * recognized by the time when it started.
+ * Keeps the previous epoch unless the wall clock was adjusted. The computed epoch jitters from call to call, and must
+ * be stable because a suspicion is identified by its start time.
  */
 export function steadyEpoch(beforeMs: number, nowMs: number): number {
   return Math.abs(nowMs - beforeMs) < EPOCH_JITTER_MS ? beforeMs : nowMs;

@@ -9,13 +9,13 @@ const noRequest = new AsyncResource('hearsay');
  * calls must not see the AsyncLocalStorage of the request that happened to schedule it.
  */
 export function outsideRequests<T>(step: () => T): T {
-  // A resource of its own, because a listener may call enterWith() on the one in which it runs.
+  // Use a new resource, because a listener may call enterWith() on the resource in which it runs.
   return noRequest.runInAsyncScope(() => new AsyncResource('hearsay')).runInAsyncScope(step);
 }
 
 /**
  * The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive.
- * A thread that runs no program has no requests, and saves the change of context.
+ * Pass `hasRequests: false` on a thread that runs no application code, to save the switch of async context.
  */
 export function systemClock(unref: boolean, hasRequests = true): Clock {
   const outside = hasRequests ? outsideRequests : <T>(step: () => T): T => step();

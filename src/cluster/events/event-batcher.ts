@@ -65,7 +65,10 @@ export class EventBatcher<T> {
     }
   }
 
-  /** The loop over events is V8's own, so that a join does not pay for optimising all of #turn(). */
+  /**
+   * Delivers one event. It is a separate callback for a built-in array loop, so that during a join V8 has to optimise
+   * only this function and not all of #turn().
+   */
   readonly #deliverInTime = (event: T): boolean => {
     this.#at++;
     this.#deliver(event);

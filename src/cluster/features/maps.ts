@@ -8,9 +8,9 @@ import type { ClusterSettings } from '../bridge/attachment.ts';
 import { ClusterMap } from './map.ts';
 import type { MapWarning } from './map-warnings.ts';
 
-/** Maps that one member opens for leaves. */
+/** Maximum number of maps that one member opens on behalf of leaves. */
 export const LENT_MAX = 16;
-/** How long a node that leaves waits for a member that takes nothing of its maps, ms. */
+/** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;
 
 /**
@@ -21,7 +21,7 @@ export class ClusterMaps {
   readonly #clock: Clock;
   readonly #warn: MapWarning;
   readonly #maps = new Map<string, ClusterMap>();
-  /** Names of those that only leaves use. */
+  /** Names of the maps that only leaves use. */
   readonly #lent = new Set<string>();
 
   constructor(driver: MapDriver, clock: Clock, warn: MapWarning) {
@@ -31,7 +31,7 @@ export class ClusterMaps {
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
-    // The options are for the program to choose.
+    // A map that was opened only for leaves is reopened, so that the program's options apply.
     if (this.#lent.delete(name) && options !== undefined) this.#maps.get(name)?.close();
     const known = this.#maps.get(name);
     if (known) {
@@ -51,8 +51,8 @@ export class ClusterMaps {
   }
 
   /**
-   * The map for a leaf, with what other members have. undefined when neither our program nor another member
-   * has opened it: a leaf must not fill our memory with maps.
+   * Returns the map that a leaf asks for, once it is synchronized with other members. Returns undefined when neither
+   * our program nor another member has opened it: a leaf must not fill our memory with maps.
    */
   async lend(name: string): Promise<ClusterMap | undefined> {
     if (!this.#maps.has(name)) {
@@ -62,7 +62,7 @@ export class ClusterMaps {
     }
     const map = this.#maps.get(name) as ClusterMap;
     await map.synced();
-    // Another call of a leaf has found out the same, and has closed the map.
+    // A concurrent call of a leaf has already found that nobody shares the map, and has closed it.
     if (this.#maps.get(name) !== map) return undefined;
     if (!this.#lent.has(name) || map.peers.length > 0) return map;
     this.#lent.delete(name);
@@ -83,7 +83,10 @@ export class ClusterMaps {
     this.#driver.receive(from, bytes);
   }
 
-  /** A join has ended. Its events may still be on their way, and synced() must not find this node alone. */
+  /**
+   * Called when a join has ended. The join's events may still be on their way, and synced() must not conclude meanwhile
+   * that this node is alone.
+   */
   onJoined(): void {
     this.#driver.readMembers();
   }

@@ -61,9 +61,10 @@ abstract class Owned {
   }
 
   /**
-   * Resolves when all hosts agree on the list of hosts, and each shard is open only on the host that should own it. It
-   * also waits for the quorum, so use ready() as a readiness check. Rejects with ERR_ABORTED, and with
-   * ERR_CONFIG_INVALID on a host whose `count` or `store` differs from that of the oldest host.
+   * Resolves when all hosts agree on the list of hosts, and each shard is open only on the host that should own it. Use
+   * ready() as a readiness check instead: this waits for the quorum, so it would block a deploy that starts hosts one
+   * by one. Rejects with ERR_ABORTED or ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID on a host whose `count` or
+   * `store` differs from that of the oldest host.
    */
   settled(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('settled', options);
@@ -167,7 +168,7 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
     if (port.interceptors.isEmpty) return clock.during(caller.ask(keyArgument(key), bytes, settings));
     const own = { ...(options as ShardCallOptions | undefined)?.headers };
     const call = { side: 'caller', name, key: keyArgument(key), from: port.node, headers: own } as const;
-    // An interceptor may wait before next(), while the program reuses its buffer.
+    // Copy the data, because an interceptor may wait before next(), and the program may reuse its buffer meanwhile.
     const copy = new Uint8Array(bytes);
     const send = (): Promise<unknown> =>
       running(group).caller.ask(call.key, copy, { ...settings, headers: headersArgument(own) });

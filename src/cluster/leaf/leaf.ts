@@ -27,7 +27,8 @@ import { LeafRegistry } from './registry.ts';
 import { encodeMixed, parseMixed, piecesOf } from './request.ts';
 
 /**
- * How long start() waits for a core member, ms. When another leaf has the name, that one may be gone soon.
+ * How long start() waits for a core member, ms. It waits longer when another leaf has the same name, because that leaf
+ * may be gone soon.
  */
 const START_MS = 5000;
 const START_NAMED_MS = 9000;
@@ -291,7 +292,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   readonly #askCore: AskCore = (request, data = new Uint8Array(0)) =>
     this.#request(FRAME.ask, [encodeMixed(request, data)]);
 
-  /** Without `home`, any core member may answer. */
+  /** Without `core`, any core member may answer. */
   #request(type: number, fields: readonly Uint8Array[], core?: number): Promise<Uint8Array> {
     return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, core));
   }
@@ -315,7 +316,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
       this.emit('message', { from, data: payload.slice(), via });
     } else if (event.type === 'nameTaken') this.#isNameTaken = true;
     else if (event.type === 'neighbour') {
-      // Leaves alone work, too.
+      // Leaves also work among themselves, without a core member.
       if (!this.#settings.requireJoin) this.#endStart();
     } else {
       const core = formatAddress(event.core);
@@ -345,7 +346,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     });
   }
 
-  /** The addresses behind the names may have changed while no core member was there. */
+  /** Resolves the seeds again, because their addresses may have changed while the leaf had no core member. */
   async #resolveAgain(): Promise<void> {
     if (this.cores.length === 0)
       this.#engine.seeds = await resolved(this.#settings, this.#lookups.signal).catch(() => []);
@@ -370,7 +371,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 }
 
-/** What a member can do and a leaf cannot, and what to do instead. */
+/** The methods that a member has and a leaf lacks, each with advice on what to use instead. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   members: 'a leaf holds no list of members; ask() one of them, or use a member',
   member: 'a leaf holds no list of members; find() says where another leaf is',
@@ -432,7 +433,7 @@ function messageArgument(what: string, data: unknown): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** The error of a core member: its code, and its text. */
+/** Rebuilds an error from a core member's reply, which holds the error's code and message. */
 function errorOf(text: string): HearsayError {
   const end = text.indexOf(' ');
   const code = ERROR_CODES.find((known) => known === text.slice(0, end));

@@ -3,23 +3,23 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from './member-row.ts';
 
-/** What an array of copies costs beside its words. */
+/** The overhead of one array of copies, in words. */
 const ARRAY_WORDS = 128;
-/** Rows may keep this many times their own words in memory, and this many more. */
+/** The limit for the memory that rows retain: `times` times their own size, plus `words` words. */
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
- * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row
- * keeps the whole array that it came in, so from time to time all rows move to a new one.
+ * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row retains
+ * the whole array that it arrived in, so from time to time all rows are compacted into a new array.
  */
 export class RowCache {
   readonly rows: (MemberRow | undefined)[] = [];
-  /** Words of the arrays that rows may still use. */
+  /** The total size of the arrays that rows may still refer to, in words. */
   #heldWords = 0;
   #movedWords = 0;
   /** The table's change count when all rows were last known to be current. */
   #currentAt = 0;
-  /** New states of rows since then. The table has counted at least one change for each. */
+  /** Number of new row states taken since `#currentAt`. The table has counted at least one change for each of them. */
   #states = 0;
 
   /** True when each change up to this count has been taken, so that no row needs to be compared. */
@@ -33,8 +33,8 @@ export class RowCache {
   }
 
   /**
-   * Takes the rows of these copies. For copies of events, it adds the events to `events`. Such a copy can be
-   * older than what a read of the table has seen, and is then not kept.
+   * Stores the rows that `words` holds copies of. If the copies stand for events, it also appends those events to
+   * `events`. An event's copy can be older than a row that was already read from the table, and is then not stored.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
     this.#takeRows(words, bytesOfCopies(words), events);
@@ -47,7 +47,7 @@ export class RowCache {
     const { rows } = this;
     for (let at = 0; at < words.length; at = nextCopy(words, at)) {
       const slot = words[at + ROW_COPY.slot] as number;
-      // V8 turns an array into a slow dictionary when an index is far behind its end.
+      // V8 turns an array into a slow dictionary when an index is far beyond its end.
       if (slot >= rows.length) rows.length = 2 * slot + 1;
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);
@@ -73,7 +73,7 @@ export class RowCache {
   }
 }
 
-/** Returns the index behind the row's new place. */
+/** Moves a row into `words` at `start`, and returns the index just after it. */
 function moveRow(row: MemberRow, words: Int32Array, bytes: Buffer, start: number): number {
   const { at, words: from } = row;
   row.words = words;

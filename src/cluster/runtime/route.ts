@@ -7,12 +7,12 @@ import { expandSeeds, resolveSeed } from './seeds.ts';
 /** How long the start waits for the names of seeds before it chooses its address without them, ms. */
 const RESOLVE_MS = 3000;
 
-/** Addresses of one source that are tried. Each try opens a socket. */
+/** Maximum number of addresses that are tried per seed source. Each try opens a socket. */
 const TRIED_MAX = 8;
 
 /** What the routing table says about the way to the seeds. */
 export interface Route {
-  /** Our address on that way; undefined when no seed of another machine has a route. */
+  /** Our source address on that route; undefined when no seed on another machine has a route. */
   readonly ip: Uint8Array | undefined;
   /** True when the chosen seed has only IPv6 addresses, or only those have a route. */
   readonly needsV6: boolean;
@@ -21,8 +21,8 @@ export interface Route {
 const NO_ROUTE: Route = { ip: undefined, needsV6: false };
 
 /**
- * Finds the address from which this machine sends to its seeds. The first seed with a route decides, and IPv4
- * comes before IPv6 unless `mayUseV6` is false.
+ * Finds the address from which this machine sends to its seeds. The first seed with a route decides, and IPv4 comes
+ * before IPv6. Without `mayUseV6`, only IPv4 is tried.
  */
 export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean, lookUp?: SeedLookup): Promise<Route> {
   if (seeds.length === 0) return NO_ROUTE;

@@ -8,25 +8,21 @@ import { splitSource } from './prefixes.ts';
 import { runScript } from './run-script.ts';
 import { resolveSrv } from './srv.ts';
 
-/**
- * Where members may be found, asked anew each time: it answers their addresses. Rejects with an Error for
- * people.
- */
+/** A source of member addresses, which is queried anew each time. It rejects with a human-readable Error. */
 export interface Source {
-  /** As it was written. */
+  /** The source as the program wrote it. */
   readonly text: string;
-  /** An address has no port when the source names none, and is then tried like such a seed. */
+  /** An address has no port when the source names none. It is then tried like a seed without a port. */
   find(signal?: AbortSignal): Promise<string[]>;
 }
 
 const COMMAND_MS = 10_000;
-/** A line for each of some 10,000 members. */
+/** Maximum size of a command's output, which is enough for one line for each of about 10,000 members. */
 const COMMAND_OUTPUT_BYTES = 1024 * 1024;
 
 /**
- * Reads one way to find members: `dns+host:port`, `dnssrv+_gossip._tcp.name`, `exec=command`,
- * `k8s=namespace/service`. undefined: the text is a plain address or host name, which the cluster looks up
- * itself.
+ * Parses a seed source: `dns+host:port`, `dnssrv+_gossip._tcp.name`, `exec=command`, `k8s=namespace/service`. Returns
+ * undefined when the text is a plain address or host name, which the cluster looks up itself.
  */
 export function parseSource(text: string): Source | undefined {
   const source = splitSource(text);
@@ -53,7 +49,10 @@ const FINDERS: Readonly<Record<string, Finder>> = {
   'k8s=': (text, signal) => kubernetesMembers(text, process.env, undefined, signal),
 };
 
-/** All addresses of hosts with or without a port. One that is unusable or has just disappeared does not hide the others. */
+/**
+ * Resolves hosts, with or without a port, to all their addresses. A host that is unusable or has just disappeared is
+ * skipped.
+ */
 async function addressesOf(places: readonly string[]): Promise<string[]> {
   const found = places.map(async (place) => {
     const { host, port } = parseHostPort(place, 0, 'address of a member');

@@ -14,7 +14,10 @@ export interface Handover {
 
 export interface HandedLinksPort {
   readonly clock: Pick<Clock, 'after'>;
-  /** For the nonces and the kind of cipher. Each link brings its own keys. */
+  /**
+   * Returns the nonce source and the kind of cipher. The keys themselves are not used, because each link brings its
+   * own.
+   */
   keys(): LinkKeys;
   isStalled(member: string): boolean;
   toEngine(commands: readonly LinkCommand[]): void;
@@ -28,8 +31,9 @@ interface Handed {
 }
 
 /**
- * Runs links of requests on the program's thread. A request needs the other program anyway, so the engines' threads
- * would only add four crossings to its round trip. Commands for all other links are passed to the engine.
+ * Runs links of requests on the program's thread. A request needs the other program anyway, so passing through the
+ * engines' threads would only add four thread hops to its round trip. Commands for all other links are passed to the
+ * engine.
  */
 export class HandedLinks {
   readonly #port: HandedLinksPort;
@@ -58,12 +62,12 @@ export class HandedLinks {
       keys: this.#port.keys(),
       silentTicksMax,
       session: { handOver: () => false, isStalled: () => this.#port.isStalled(member) },
-      // No probe of a lease travels on it.
+      // Lease probes never travel on this link.
       mayConfirm: () => true,
       emit: (event) => this.#events.push(event),
       reject: report,
       count: (out, back) => {
-        // The side that has dialled counts both directions.
+        // Only the side that has dialled counts the link's bytes, for both directions.
         if (id < 0) return;
         sent += out;
         received += back;
@@ -98,7 +102,7 @@ export class HandedLinks {
     this.#flush();
   }
 
-  /** Closes all links, and those that are still handed over. */
+  /** Closes all links. A link that is handed over after this call is closed too. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTick?.();
@@ -114,7 +118,10 @@ export class HandedLinks {
     this.#flush();
   }
 
-  /** Runs after a link has finished its step, so that a handler of the program cannot interrupt one. */
+  /**
+   * Passes on the queued commands and events. It runs after a link has finished its step, so that a handler of the
+   * program cannot interrupt that step.
+   */
   #flush(): void {
     if (this.#commands.length > 0) {
       const commands = this.#commands;

@@ -6,7 +6,10 @@ import { LINK } from '../../wire/link.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
 
-/** If a member that was asked has crashed, all are asked this much later, with half of the lease left, ms. */
+/**
+ * If a probed member does not confirm within this many ms, as after a crash, all members are probed. Half of the lease
+ * is left by then.
+ */
 const RETRY_MS = 200;
 /** A timer may fire this much too early, ms. */
 const EARLY_MS = 2;
@@ -27,7 +30,10 @@ export class LeaseProbes {
   readonly #ends: EngineCalls;
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
-  /** The program's clock minus ours, or less by the delay of a request. Less only shortens a lease. */
+  /**
+   * The program's clock minus ours. The delay of a LeaseRequest can make this offset too small, which only shortens a
+   * lease.
+   */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
 
@@ -86,11 +92,12 @@ export class LeaseProbes {
       if (!(outcome instanceof Uint8Array)) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
-      // This saves the wake-up for the retry.
+      // Reschedule now, which avoids an unnecessary wake-up for the retry.
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {
-      // After a partition, a new stream works sooner than one that TCP has backed off.
+      // Replace the link: after a partition, a new stream works sooner than one that is in TCP's retransmission
+      // backoff.
       calls.replaceLink(member);
       request.cancel('timed out');
     });

@@ -11,12 +11,18 @@ import type { NodeWorld } from '../world.ts';
 import type { Handover } from './handed-links.ts';
 import { type LinkSession, type Opened, PeerLink, TICK_MS } from './peer-link.ts';
 
-/** A link may be silent for `tcpTimeoutMs`, but at least for two keepalive intervals. */
+/**
+ * The minimum number of silent ticks before a link is closed. A link may be silent for `tcpTimeoutMs`, but at least for
+ * two keepalive intervals.
+ */
 const SILENT_TICKS_MIN = 5;
-/** A link of requests also waits until the other side can have announced that its program is blocked. */
+/**
+ * The same minimum for a link of requests. It is higher, to give the other side time to announce that its program is
+ * blocked.
+ */
 const SESSION_TICKS_MIN = 10;
 
-/** Whoever has the calls that the links carry. */
+/** The side that makes and answers the calls on the links. */
 export interface LinkOwner {
   deliver(events: readonly LinkEvent[]): void;
   /** Takes a link of requests away from the engine. Returns false when it cannot. */
@@ -35,7 +41,7 @@ export class PeerLinks {
   readonly #links = new Map<number, PeerLink>();
   /** Ids of links that have no stream yet. */
   readonly #connecting = new Set<number>();
-  /** The addresses of the members at the links that were handed over and are not closed yet. */
+  /** For each link that was handed over and is not closed yet, the address of the member at its other end. */
   readonly #handed = new Map<number, Address>();
   readonly #stopFollowingKeys: (() => void) | undefined;
   #events: LinkEvent[] = [];
@@ -86,7 +92,7 @@ export class PeerLinks {
     return link;
   }
 
-  /** Hands over what has arrived. The streams end with the transport. */
+  /** Stops, and delivers the events that have arrived. The streams end with the transport. */
   stop(): void {
     this.#flush();
     this.#isStopped = true;
@@ -133,7 +139,7 @@ export class PeerLinks {
     const silentTicksMax = Math.max(ticksMin, engine.config.tcpTimeoutMs / TICK_MS);
     const handOver = (session: LinkSession): boolean => {
       if (this.#isStopped) return false;
-      // The owner may close it at once.
+      // Register the link before the handover, because the owner may close it at once.
       this.#handed.set(id, address);
       const isTaken = this.#owner.handOver?.({ opened, nonce, session, silentTicksMax }, connection) === true;
       (isTaken ? this.#links : this.#handed).delete(id);
@@ -182,7 +188,8 @@ export class PeerLinks {
 
   #emit(event: LinkEvent): void {
     if (this.#isStopped) return;
-    // The program's thread is woken once per pass. The engine's own work has to count against the time for reading.
+    // The program's thread is woken only once per pass. The engine's own links deliver at once, so that their work
+    // counts against the time budget for reading.
     if (this.#kind !== LINK.program) this.#owner.deliver([event]);
     else if (this.#events.push(event) === 1) this.#world.soon(() => this.#flush());
   }

@@ -20,7 +20,7 @@ import { murmur3 } from './interner.ts';
 import { JsMemberTable } from './member-table.ts';
 import { sameBytes } from './profile-draft.ts';
 
-/** Layers and versions, the first bytes of a profile. */
+/** The length of a profile's first bytes, which hold the layers and the versions. */
 const ABILITY_BYTES = PROFILE.port;
 /**
  * How many buckets the search for a string looks at. If it is not found there, the string is written again:
@@ -39,7 +39,7 @@ const CHECKSUM_BYTES = 4;
  * The columns are: flags; names (bytes shared with the one before, own bytes); incarnations and capability flags;
  * addresses and ports; layers (u32) with versions, and metadata (0 and the string, or its number in the dictionary plus
  * one). A row that is not alive is name, status and incarnation. In version 2 an alive row with capability flags may
- * have flag 1: its start follows the word.
+ * have flag 1: its start time follows the capability flags.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';
@@ -172,8 +172,8 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
   }
 
   /**
-   * Writes a name: the number of bytes that it shares with the previous name, the number of other bytes, and
-   * these.
+   * Writes a name: the number of bytes that it shares with the previous name, the number of remaining bytes, and those
+   * bytes.
    */
   #putName(bytes: Uint8Array, at: number, length: number): void {
     const most = Math.min(length, this.#nameLength);

@@ -8,7 +8,7 @@ import { DIGEST, DIGEST_CELL, DIGEST_ITEM, HEADER, ROW, TABLE } from '../layout.
 import { Hash64 } from './hash64.ts';
 import { JsMemberTable } from './member-table.ts';
 
-/** Replaces the profile of a suspect row, which is not compared. */
+/** The constant that is hashed in place of a suspect row's profile, because that profile is not compared. */
 const SUSPECT_LOW = 0x7f4a7c15;
 const SUSPECT_HIGH = 0x9e3779b9;
 const GOLDEN = 0x9e3779b1;
@@ -16,8 +16,8 @@ const GOLDEN = 0x9e3779b1;
 const PASSES_MAX = 64;
 const TWO_32 = 0x100000000;
 /**
- * The lookup table is at most half full, so honest names need fewer steps. Names that others have chosen to
- * need more are ignored.
+ * The probe limit of the lookup table. The table is at most half full, so honest names need fewer steps. Names that
+ * were crafted to need more are ignored.
  */
 const STEPS_MAX = 128;
 const LOOKUP = { name: 0, flags: 1, stride: 2 } as const;
@@ -217,9 +217,9 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
   }
 
   /**
-   * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell.
-   * Returns the check value of the item. Four cells and not three, because two items in exactly the same
-   * cells cannot be separated. In small sketches this is the usual reason for failure.
+   * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell. Returns the
+   * check value of the item. There are four cells and not three, to make it rarer that two items have exactly the same
+   * cells, and so cannot be separated. In small sketches this is the usual reason for failure.
    */
   #place(state: number, name: number, quarter: number): number {
     const hash = this.#hash;

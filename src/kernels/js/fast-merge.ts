@@ -1,4 +1,4 @@
-// Which datagrams the member table merges without the engine (protocol §24.12).
+// Decides which datagrams the member table merges without the engine (protocol §24.12).
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { FAST_PATH, type PacketCodec, PROFILE } from '../contract.ts';
@@ -42,7 +42,7 @@ export function isCommonDatagram(
 
 /**
  * True when the record at `at`, which claims a status for the member in `slot` (-1 = unknown), changes nothing, or
- * only something on which the engine can act later and without the record.
+ * makes only a change that the engine can handle later, without the record.
  */
 export function isCommonUpdate(
   rows: MemberRows,
@@ -60,7 +60,8 @@ export function isCommonUpdate(
   const incarnation = codec.u32[(at + RECORD.number) >>> 2] as number;
   if (status === STATUS.suspect || claim === STATUS.suspect) return false;
   if (claim === STATUS.alive) {
-    // Another address may be a conflict, and the same incarnation a dispute.
+    // Leave two cases to the engine: another address may be a name conflict, and the same incarnation may be a dispute
+    // about metadata.
     if (status === STATUS.alive && incarnation === known) return false;
     return isRecordAt(codec, at, 0, profiles, rows.word(row + ROW.profileId));
   }

@@ -3,9 +3,12 @@ import { memberTableSections } from '../arenas/member-table.ts';
 import type { Arena } from '../contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from '../layout.ts';
 
-/** Of a row's status word: without the flags that programs do not see. */
+/** The mask of a row's status word that removes the flags that programs do not see. */
 const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
-/** Names and profiles are shorter than a block. The mask bounds a length that another thread is writing. */
+/**
+ * Names and profiles are shorter than a block. This mask keeps a length in range even when another thread is writing
+ * it.
+ */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
 
 /** Where the copy of a row is. */
@@ -14,7 +17,7 @@ export interface CopyAt {
   readonly at: number;
 }
 
-/** The index of the copy behind the one at `at`. */
+/** The index of the copy that follows the one at `at`. */
 export function nextCopy(words: Int32Array, at: number): number {
   const nameWords = ((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2;
   return at + ROW_COPY.words + nameWords + (((words[at + ROW_COPY.profileBytes] as number) + 3) >> 2);
@@ -42,7 +45,7 @@ class Strings {
     return this.field(id, INTERNER_ENTRY.length) & LENGTH_BITS;
   }
 
-  /** Returns the index behind the copy. */
+  /** Copies a string. Returns the index after the copy. */
   copy(id: number, out: Int32Array, at: number): number {
     const from = this.#heap + (this.field(id, INTERNER_ENTRY.offset) >> 2);
     const count = (this.length(id) + 3) >> 2;
@@ -85,7 +88,7 @@ export class RowCopier {
     return words;
   }
 
-  /** Copies rows into `out`, which has space for them. Returns the index behind the copies. */
+  /** Copies rows into `out`, which has space for them. Returns the index after the copies. */
   copy(type: number, slots: ArrayLike<number>, out: Int32Array, start: number): number {
     const { table } = this;
     const [names, profiles] = [this.#names, this.#profiles];
@@ -111,8 +114,8 @@ export class RowCopier {
   }
 
   /**
-   * Those of the slots whose rows differ from their `copies`. The loop makes no calls, because it also runs
-   * right after a join, before V8 has optimised anything.
+   * The slots whose rows differ from their `copies`. The loop makes no calls, because it also runs right after a join,
+   * before V8 has optimised anything.
    */
   changed(slots: ArrayLike<number>, copies: readonly (CopyAt | undefined)[]): number[] {
     const { table } = this;

@@ -37,7 +37,7 @@ export interface AveragingCommands {
 export const averaging: LayerKind<undefined> = {
   id: 0,
   name: 'averaging',
-  // In a cluster of two, all exchanges are with one member.
+  // The rate limit per member is high, because in a cluster of two all exchanges are with the same member.
   limits: { bodyBytes: AVERAGE_BYTES, perSecond: 1000, answers: 1 },
   deprecatedCounters: { received: 'averagesReceived', refused: 'averagesRefused' },
   create: (port) => new Averagings(port),
@@ -119,7 +119,7 @@ class Averagings implements Layer {
     if (one === undefined) return;
     if (kind === AVERAGE_KIND.answer) one.value -= value;
     else if (one.answer !== undefined) {
-      // If members that refuse were counted, the estimate would be too low.
+      // Fail the run. A member that refuses does not take part, so the estimate would be too low.
       this.#running.delete(key);
       one.answer(new Error('other members are averaging already; try again in a minute'));
     }
@@ -128,7 +128,7 @@ class Averagings implements Layer {
   /** Takes part in an averaging of another member, unless there are too many. */
   #join(nowMs: number, key: string, { id, cycles }: Average, from: MemberRef): Averaging | undefined {
     if (this.#count((one) => one.answer === undefined) >= JOINED_MAX) {
-      // All members prefer the runs with the lowest ids, so at least those runs succeed.
+      // When there are too many runs, all members keep those with the lowest ids, so at least those succeed.
       const joined = [...this.#running].filter(([, one]) => one.answer === undefined).map(([other]) => other);
       const last = joined.sort().at(-1) as string;
       if (last < key) {

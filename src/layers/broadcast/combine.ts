@@ -2,7 +2,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
-/** How the answers of many members become one. */
+/** The ways in which the answers of many members are combined into one. */
 export const COMBINE = {
   /** How many members have given each answer. */
   count: 0,
@@ -15,7 +15,7 @@ export const COMBINE = {
 } as const;
 
 export interface Combination {
-  /** Of COMBINE. */
+  /** A value of COMBINE. */
   readonly kind: number;
   /** Maximum number of answers that are kept, for `top` and `first`. */
   readonly limit: number;
@@ -23,18 +23,18 @@ export interface Combination {
 
 /** One of several answers that were combined. */
 export interface Answer {
-  /** Members that have given it; one but for `count`. */
+  /** The number of members that gave this answer. Always 1, except with `count`. */
   readonly members: number;
-  /** Names of some of them. */
+  /** The names of some of those members. */
   readonly names: readonly string[];
   readonly data: Uint8Array;
 }
 
 export const LIMIT_MAX = 100;
-/** Different answers of a `count`. */
+/** The maximum number of distinct answers that a `count` keeps. */
 const ANSWERS_MAX = 64;
 const NAMES_MAX = 8;
-/** Bytes of a combined answer. What does not fit is left out, from the end. */
+/** The maximum size of a combined answer, bytes. Answers that do not fit are dropped from the end. */
 export const COMBINED_BYTES_MAX = 60_000;
 const NUMBERS = 3;
 const HEAD_BYTES = 9;
@@ -50,7 +50,7 @@ export function combinedOf({ kind }: Combination, name: string, data: Uint8Array
   return encodeAnswers([{ members: 1, names: [name], data: bytesOf(String(value)) }]);
 }
 
-/** Two combined answers become one. Bytes that make no sense count as no answer. */
+/** Merges two combined answers. Malformed bytes count as no answer. */
 export function combine(combination: Combination, a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const { kind, limit } = combination;
@@ -68,8 +68,8 @@ export function combine(combination: Combination, a: Uint8Array, b: Uint8Array):
 }
 
 /**
- * True when the combined answer of `members` members is one that they can have given. A member that combines
- * answers could claim any number of them.
+ * True when this combined answer could have come from the given number of members. Without the check, a member that
+ * combines answers could claim any number of answers.
  */
 export function isPlausible({ kind }: Combination, combined: Uint8Array, members: number): boolean {
   if (combined.length === 0) return true;
@@ -91,7 +91,7 @@ export function numberOf({ data }: Answer): number {
 }
 
 /**
- * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... as far as it makes sense.
+ * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... up to the first malformed answer.
  */
 export function answersOf(bytes: Uint8Array): Answer[] {
   const input = new ByteReader(bytes);
@@ -106,7 +106,7 @@ export function answersOf(bytes: Uint8Array): Answer[] {
   return answers;
 }
 
-/** Equal answers become one, the most frequent first. */
+/** Merges equal answers, and sorts the most frequent first. */
 function counted(answers: readonly Answer[]): Answer[] {
   const byText = new Map<string, Answer>();
   for (const answer of answers) {

@@ -18,45 +18,45 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/**
- * A member that nobody else answers for gets the message again after so many waits for an ack.
- */
+/** The retransmission backoff for a member that we send to directly (no delegate), in units of the ack timeout. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
 /**
- * A member acknowledges first and reports later. If no report arrives within this many waits for an ack, we
- * ask for it, and then again after twice the time.
+ * A member acknowledges first and reports later. If no report arrives within this many ack timeouts, we request it, and
+ * double the timeout with each request.
  */
 const REPORT_WAIT_FACTOR = 1;
 /** A child is replaced after this many unanswered requests. */
 const REQUESTS_MAX = 2;
-/** How much of the wait of the sender counts as ours. */
+/** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
 const BELIEF = 0.75;
-/** This many members are unlikely to be all dead. If none of them has answered, we wait SLOW_WAITS times longer. */
+/**
+ * If we have asked this many members and none has answered, we wait SLOW_WAITS times longer, because they are unlikely
+ * to be all dead.
+ */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
-/** Messages that are sent in one turn. The rest follows in the next one. */
+/** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
 const SENDS_PER_TURN = 64;
 
-/** Children must report this much earlier than we do, in ack timeouts. */
+/** Our children in the tree must report this many ack timeouts before our own report is due. */
 const EARLIER_WAITS = 2;
 /**
- * A timer is late after this part of the wait for an ack. The answer gets as much more time, up to this, ms.
+ * A timer counts as late when it is overdue by this share of the ack timeout. The deadline is then extended by the
+ * delay, up to LATE_MS_MAX.
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
-/**
- * Maximum payload for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
- */
+/** The payload limit for a member without this layer: what its own broadcasts carry in a 1,400-byte packet. */
 const PLAIN_BYTES_MAX = 1384;
-/** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */
+/** The maximum number of members that may wait for our report. Few ask, as all members choose the same delegates. */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
 /** Somebody who wants a report about our interval of this level. */
 interface Asker {
-  /** If undefined, it is our own program. */
+  /** The member that asks; undefined when it is our own program. */
   readonly from: MemberRef | undefined;
   readonly level: number;
   readonly report: (tally: Tally) => void;
@@ -69,13 +69,13 @@ export interface ForwarderParts {
   readonly timeouts: Timeouts;
   /** How much longer an ack may take because earlier messages of ours are in front of this one, ms. */
   queuedMs(): number;
-  /** False when members have asked for so many bytes that they must wait. */
+  /** False when members have requested so many bytes that the rate limit is exceeded. */
   maySendLong(bytes: number): boolean;
 }
 
 /**
- * One member's work for one message. It sends the message to one member in each part of its interval, and
- * waits for acks and reports. If none comes, it tries the next member of that part.
+ * Does one member's work for one broadcast message. It sends the message to one member in each part of its interval,
+ * and waits for acks and reports. If none comes, it tries the next member of that part.
  */
 export class Forwarder {
   readonly id: string;
@@ -86,7 +86,7 @@ export class Forwarder {
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
-  /** All members of our interval of this level have a task, or were sent the message. */
+  /** The level of the interval that we have covered: each of its members has a task, or was sent the message. */
   #level = ALONE;
   #tasks: Task[] = [];
   #askers: Asker[] = [];
@@ -100,7 +100,10 @@ export class Forwarder {
   #hasAnswers = false;
   #slowUntilMs: number | undefined;
   #unfinished = 0;
-  /** By the level that was divided: its tasks without a result, and the sum of its results. Most members divide none. */
+  /**
+   * Indexed by the level of the interval that was divided: the number of its tasks without a result, and the sum of the
+   * results so far. Most members divide no interval.
+   */
   readonly #divided: { open: number; sum: Tally }[] = [];
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
@@ -121,7 +124,7 @@ export class Forwarder {
     return this.#message.data.length;
   }
 
-  /** Members that we send the message to. */
+  /** The number of members that we send the message to. */
   get fanout(): number {
     return this.#tasks.length;
   }
@@ -132,10 +135,10 @@ export class Forwarder {
     else this.#parts.port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
   }
 
-  /** Another member asks for a report. An answer that we can give at once repeats `attempt`. */
+  /** Handles another member's request for a report. An immediate answer echoes `attempt`. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
-    // We have got the message, but not for so many members.
+    // We have the message, but were not asked to cover an interval this large.
     if (level < this.#level) return;
     const report = (tally: Tally, echo = 0): void => {
       const body = encodeReport(this.id, level, tally, echo);
@@ -150,7 +153,7 @@ export class Forwarder {
     }
   }
 
-  /** Another member lacks the message. */
+  /** Resends the message to a member that lacks it. */
   repeatTo(nowMs: number, member: MemberRef): void {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
@@ -223,7 +226,7 @@ export class Forwarder {
     if (!task.isDone) this.#finish(task, tally);
   }
 
-  /** Our own program has the message, or has answered the request. */
+  /** Records our own result: our program has received the message, or has answered the request. */
   answered(tally: Tally): void {
     this.#own ??= tally;
     for (const asker of this.#askers) this.#answer(asker);
@@ -235,15 +238,15 @@ export class Forwarder {
   }
 
   /**
-   * Frees all but the message and its result, once it is over. It is kept for seconds, and the garbage collector would
-   * have to move whatever it refers to. Late answers to streams are still measured.
+   * Frees everything but the message and its result, once the work is done. A forwarder is kept for seconds, and the
+   * garbage collector would have to move whatever it refers to. Late answers to streams are still measured.
    */
   shrink(): void {
     this.#askers = this.#askers.filter(({ isReported }) => !isReported);
     if (!this.isLong) this.#tasks = [];
   }
 
-  /** How many members an honest report may count: lists differ a little. */
+  /** The largest member count that an honest report can have, allowing for member lists that differ a little. */
   #mostOf({ single, interval }: Task): number {
     if (single) return 1;
     const [first, end] = rangeOf(this.#parts.port.view.places, interval);
@@ -268,8 +271,8 @@ export class Forwarder {
   }
 
   /**
-   * When our timers are late, this machine is busy, and perhaps the others are, too. Without more time for an
-   * answer, each member would send to more and more others, and make all of them still slower.
+   * Gives a task more time when our timers are late, because this machine is then busy, and perhaps the others are too.
+   * Without more time for an answer, each member would send to more and more others, and make all of them still slower.
    */
   #postpones(nowMs: number, task: Task): boolean {
     const lateMs = nowMs - task.dueMs;
@@ -302,7 +305,7 @@ export class Forwarder {
     const asked = task.asked.at(-1);
     const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < REQUESTS_MAX);
     if (worker) {
-      // Its report may have been lost, or it has died.
+      // The delegate's report may have been lost, or the delegate has died.
       task.isAcked = false;
       worker.requests++;
       worker.unanswered++;
@@ -329,7 +332,8 @@ export class Forwarder {
     }
     const { places } = port.view;
     if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
-    // Long messages keep their delegates, so that their links are reused. Parts spread their load instead.
+    // All our long messages use the same delegates, so that the links to them are reused. The parts of a message each
+    // get different delegates, to spread the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
     for (const i of inTurn(places, interval, seed)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
@@ -339,7 +343,7 @@ export class Forwarder {
       this.#send(nowMs, task, member, interval.level);
       return;
     }
-    // No member of that interval can forward the message, so send it to each one directly.
+    // No member of this interval can forward the message, so send it to each one directly.
     this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
     this.#finish(task, NOBODY);
   }
@@ -348,7 +352,7 @@ export class Forwarder {
     const { port, silence } = this.#parts;
     const isLiving = port.find(member.name) === member;
     const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
-    // Retransmits to a dead member would hold the sender's window, and delay the messages to all others.
+    // Do not retransmit to a dead member. That would hold the sender's window, and delay the messages to all others.
     if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
@@ -376,7 +380,7 @@ export class Forwarder {
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const message = this.#message;
     const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
-    // Short messages must not depend on TCP because they were sent in a batch.
+    // Short messages must not depend on TCP just because they were batched, so fall back to a packet.
     if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
       port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
       return;
@@ -385,7 +389,8 @@ export class Forwarder {
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
       asked.hasStreamFailed = problem !== undefined;
-      // If its ack is lost, a request is cheaper than the message.
+      // The stream has delivered the message. If the ack is lost, requesting a report is cheaper than resending the
+      // message.
       if (problem === undefined) asked.isWorking = true;
     };
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
@@ -407,12 +412,15 @@ export class Forwarder {
     return [...passedOn, ...own].slice(-AVOIDED_MAX);
   }
 
-  /** The sender of a batch may not have known of a member that cannot read it. */
+  /**
+   * True when a member can read this message. The sender of a batch may not have known of a member that cannot read
+   * batches.
+   */
   #isReadBy(member: MemberRef): boolean {
     return !this.#message.isBatch || this.#parts.port.readsBatches?.(member) === true;
   }
 
-  /** Members without this layer get what fits in a packet. They answer no requests. */
+  /** Sends the message to a member without this layer, if it fits in a packet. Such members answer no requests. */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isRequest, isPart, isBatch } = this.#message;
     if (isRequest || isPart) return;
@@ -421,47 +429,48 @@ export class Forwarder {
         this.#parts.port.sendPlainBroadcast(to, entryIdOf(this.id, index), origin, entry);
   }
 
-  /** `to`: from whom we expect an answer; if undefined, from a member near us. */
+  /** The ack timeout for the member `to`, ms. Without `to`, it is the timeout for a nearby member. */
   #waitMs(to?: MemberRef): number {
     return Math.max(this.#packetWaitMs(to), this.isLong ? this.#parts.timeouts.streamMs : 0);
   }
 
   /**
-   * What the members between the sender and us have measured counts too: perhaps the network is slow today.
+   * The ack timeout for a packet. It includes the timeout that upstream members have measured, because the network may
+   * be slow at the moment.
    */
   #packetWaitMs(to?: MemberRef): number {
     const { port, silence, timeouts, queuedMs } = this.#parts;
     const waitMs = timeouts.packetMs(to !== undefined && this.#isFar(to));
-    // A dead member must not slow down a burst.
+    // Do not extend the timeout for a member that has been silent, because a dead member must not slow down a burst.
     if (to && !silence.isEmpty && silence.lasts(port.view.places.positionOf(to.name))) return waitMs;
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
-  /** WAN links are slow, so a short timeout must not cause a retransmission across them. */
+  /** True for a member of another zone. Its WAN link is slow, so a short timeout would retransmit too early. */
   #isFar(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.zoneOf(member) !== zones.own;
   }
 
-  /** True for a member of a zone that nobody of ours reaches. */
+  /** True for a member of a zone that no member of our zone reaches. */
   #isLost(member: MemberRef): boolean {
     const { zones } = this.#parts.port;
     return zones !== undefined && zones.lost.size > 0 && zones.lost.has(zones.zoneOf(member));
   }
 
-  /** It goes by stream. */
+  /** True when the message is sent over a stream. */
   get isLong(): boolean {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
-  /** When nobody at all has answered, the network is slower than we thought. So we wait longer, once. */
+  /** Extends the wait once when nobody at all has answered, because the network is then slower than we thought. */
   #patientUntilMs(nowMs: number): number {
     if (this.#hasAnswers || this.#tasks.length < SEVERAL) return 0;
     this.#slowUntilMs ??= nowMs + SLOW_WAITS * this.#waitMs();
     return this.#slowUntilMs;
   }
 
-  /** A member has answered: how long it took says how long to wait for others. */
+  /** Notes a member's answer. Its round trip updates the timeouts for other members. */
   #noteAnswer(nowMs: number, task: Task, from: MemberRef, attempt: number): Asked {
     const asked = task.asked.find(({ member }) => member === from) as Asked;
     const sentMs = asked.sentMs[attempt - 1];
@@ -474,7 +483,10 @@ export class Forwarder {
     return asked;
   }
 
-  /** A task for each other part of our interval that has members. The interval's members are [first, last). */
+  /**
+   * Creates a task for each non-empty part of our interval, except the part that contains us. The interval's members
+   * are [first, last).
+   */
   #siblingTasks(places: Places, from: number, first: number, last: number): Task[] {
     const tasks: Task[] = [];
     for (let index = first; index < last; ) {
@@ -498,7 +510,7 @@ export class Forwarder {
     return tasks;
   }
 
-  /** `isWrittenOff`: these members were reported as silent already. */
+  /** Adds tasks. `isWrittenOff` is true when their members were already reported as silent. */
   #add(nowMs: number, tasks: readonly Task[], isWrittenOff = false): void {
     for (const task of tasks) {
       this.#tasks.push(task);
@@ -510,7 +522,7 @@ export class Forwarder {
     if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(task);
   }
 
-  /** Waiting for members of a lost zone would only delay the report. */
+  /** Reports the members of an unreachable zone as silent at once, because waiting would only delay the report. */
   #writeOffIfLost(task: Task): void {
     const { places } = this.#parts.port.view;
     const [first, end] = task.single ? [0, 1] : rangeOf(places, task.interval);
@@ -531,8 +543,8 @@ export class Forwarder {
   }
 
   /**
-   * The task that a member answers: also one that was given to another one meanwhile. The answer to a stream
-   * counts even after the task has ended, because only it shows how slow the link is.
+   * The task that a member's answer belongs to, even if the task has been given to another member meanwhile. The answer
+   * to a stream counts even after the task has ended, because nothing else shows how slow the link is.
    */
   #taskOf(from: MemberRef, level: number): Task | undefined {
     return this.#tasks.findLast(({ single, interval, asked, isDone }) => {
@@ -569,7 +581,7 @@ export class Forwarder {
     return this.#own !== undefined && this.#divided.every(({ open }, from) => from < level || open === 0);
   }
 
-  /** Ourselves, and all that others have reported. */
+  /** Adds up our own result and all that others have reported. */
   #sum(level: number): Tally {
     return sumOf([this.#own ?? NOBODY, ...this.#divided.slice(level).map(({ sum }) => sum)], this.request);
   }

@@ -27,9 +27,9 @@ export interface OutgoingPort {
   readonly mayBatch: () => boolean;
   /** Sends a message along its tree. */
   readonly begin: (message: OwnMessage) => Forwarder;
-  /** So many bytes of a long message have reached the members. */
+  /** Reports that `done` of the `size` bytes of a long message have reached the members. */
   readonly progress: (done: number, size: number) => void;
-  /** All parts of a long message were sent. */
+  /** Called when all parts of a long message have been sent. */
   readonly uploaded: (id: string, data: Uint8Array) => void;
 }
 
@@ -52,12 +52,13 @@ export class Outgoing {
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   /**
-   * Batches on streams. Their short messages would each be on the wire at once, and the program may end when they count
-   * as sent. So they count only when they are acknowledged, or when their ack is overdue.
+   * The batches on streams that do not count as sent yet. The program may exit as soon as its messages count as sent,
+   * and without batching its short messages would be on the wire by then. So a batch counts as sent only when it is
+   * acknowledged, or when its ack is overdue.
    */
   readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
-  /** Of the ids of our messages. */
+  /** The boot id in the ids of our messages. */
   #bootId: number | undefined;
   #count = 0;
   /** When proceed() is due, if no report comes before. */
@@ -67,12 +68,14 @@ export class Outgoing {
     this.#port = port;
   }
 
-  /** Messages in packets that are not confirmed yet. */
+  /** The number of messages in packets that are not confirmed yet. */
   get inFlight(): number {
     return this.#packetWindow.size;
   }
 
-  /** A batch may be as long as a part, and longer only when the network has shown that it is fast. */
+  /**
+   * The size limit of a batch. It may be as long as a part, and longer only when the network has shown that it is fast.
+   */
   get batchBytesMax(): number {
     return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
   }
@@ -147,7 +150,7 @@ export class Outgoing {
     });
   }
 
-  /** Ends the growth of a parcel, and returns its data. */
+  /** Closes a parcel to further posts, and returns its data. */
   #finishParcel(parcel: Parcel): Uint8Array {
     for (const queue of QUEUES) if (this.#last[queue] === parcel) this.#last[queue] = undefined;
     return parcel.encode();
@@ -169,7 +172,8 @@ export class Outgoing {
         REPORT_MS,
         parcel.finished,
       );
-      // Receivers wait only some seconds for an earlier message, and an upload may take minutes.
+      // Admit the next ordered message only now: receivers wait only a few seconds for an earlier message, and an
+      // upload may take minutes.
       this.#admitNextAfter(parcel);
     };
     return () => {

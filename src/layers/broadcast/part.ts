@@ -2,7 +2,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, idOf } from './id.ts';
 
-/** A longer message travels in parts of this size. Each has a tree of its own. */
+/** A message that is longer than this travels in parts of this size. Each has a tree of its own. */
 export const PART_BYTES = 65_536;
 /** Longest message. */
 export const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
@@ -33,7 +33,7 @@ export function partCount(size: number): number {
   return Math.ceil(size / PART_BYTES);
 }
 
-/** `id`: of the message that carries the part. undefined when it makes no sense. */
+/** `id` is the id of the message that carries the part. Returns undefined when the part is malformed. */
 export function parsePart(id: string, data: Uint8Array): Part | undefined {
   if (data.length <= HEADER_BYTES) return undefined;
   const input = new ByteReader(data);

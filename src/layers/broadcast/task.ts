@@ -6,19 +6,19 @@ export interface Asked {
   readonly member: MemberRef;
   /** When each attempt was made. */
   readonly sentMs: number[];
-  /** How often it was asked for its report. */
+  /** How many times the member was asked for its report. */
   requests: number;
-  /** It has the message, and will report. */
+  /** True when the member has the message, and will report. */
   isWorking: boolean;
-  /** Requests since its last answer. */
+  /** The number of report requests since its last answer. */
   unanswered: number;
-  /** A stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
+  /** True while a stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
   isStreaming: boolean;
   /** The last stream with the message has failed. */
   hasStreamFailed?: boolean;
 }
 
-/** An interval, or a single member, that we have to see to. */
+/** An interval, or a single member, to which we have to deliver the message. */
 export interface Task {
   readonly interval: Interval;
   /** The level of the interval that was divided to get this task. */
@@ -28,18 +28,18 @@ export interface Task {
    * rest.
    */
   readonly single: MemberRef | undefined;
-  /** Members that have got the message for this, the present one last. */
+  /** The members that were sent the message for this task, the current one last. */
   readonly asked: Asked[];
-  /** The present one is at work, and will report. */
+  /** True when the current member has acknowledged the message, and will report. */
   isAcked: boolean;
   dueMs: number;
-  /** The present one got more time, because our own process was busy. */
+  /** True when the current member got more time, because our own process was busy. */
   isPostponed: boolean;
   /** Nothing is left to do. */
   isDone: boolean;
   /**
-   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent
-   * all the same: perhaps the line is back.
+   * True when these members were reported as silent at once, because nobody reaches their zone. The message is sent all
+   * the same: the link may be back.
    */
   isWrittenOff: boolean;
 }

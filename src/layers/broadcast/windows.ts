@@ -1,8 +1,8 @@
 import { PART_BYTES } from './part.ts';
 
 /**
- * Unconfirmed packets on a fast network. Their acks fit the default receive buffer of Linux, and a receiver
- * works them off within one heartbeat interval.
+ * The window on a fast network, in unconfirmed packets. Their acks fit the default receive buffer of Linux, and a
+ * receiver processes that many within one heartbeat interval.
  */
 const PACKETS_MIN = 512;
 /** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
@@ -10,10 +10,12 @@ const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
 const MESSAGE_PACKETS_MIN = 8;
-/** A request leaves the window after this time, ms: by then it waits for programs, not for the network. */
+/**
+ * A request stops counting against the window after this time, ms: by then it waits for programs, not for the network.
+ */
 const REQUEST_MS = 500;
 
-/** Ends a message's stay in a window. `isClean`: no member was silent. */
+/** Removes a message from its window. `isClean`: no member was silent. */
 export type Release = (nowMs: number, isClean: boolean) => void;
 
 interface InFlight {
@@ -24,10 +26,10 @@ interface InFlight {
 /** Flow control for this member's messages that travel in packets. */
 export class PacketWindow {
   readonly #open = new Set<InFlight>();
-  /** The requests among them, the oldest first. */
+  /** The requests among the messages in flight, the oldest first. */
   readonly #requests = new Set<InFlight>();
   #packets = 0;
-  /** Of the last message that had no other one in front of it. */
+  /** The latency of the last message that was sent into an empty window. */
   #latencyMs = 0;
 
   /** Messages in flight. */
@@ -49,7 +51,7 @@ export class PacketWindow {
     return this.#packets < Math.min(PACKETS_MAX, PACKETS_MIN + PACKETS_PER_MS * this.#latencyMs);
   }
 
-  /** A message was sent to `members` members. */
+  /** Adds a message that was sent to `members` members to the window. Returns the function that removes it. */
   take(sinceMs: number, members: number, isRequest: boolean): Release {
     const one = { sinceMs, packets: Math.max(MESSAGE_PACKETS_MIN, members) };
     const isSample = this.#open.size === 0 && !isRequest;
@@ -68,10 +70,12 @@ export class PacketWindow {
   }
 }
 
-/** Parts in flight: at the start, and at most. */
+/** The initial and the maximum number of parts in flight. */
 const PARTS_FIRST = 2;
 export const PARTS_MAX = 8;
-/** A message counts as at least this many bytes, so its streams stay below a receiver's limit per host. */
+/**
+ * A message counts as at least this many bytes, so that the number of streams stays below a receiver's limit per host.
+ */
 const MESSAGE_BYTES_MIN = 20 * 1024;
 /** The window grows while parts reach all members faster than this, and shrinks when they are slower, ms. */
 const FAST_MS = 1500;
@@ -102,12 +106,12 @@ export class StreamWindow {
     const bytes = Math.max(MESSAGE_BYTES_MIN, length);
     this.#bytes += bytes;
     return (nowMs, isClean) => {
-      // A window that is hardly used says nothing about the network.
+      // Only a window that is at least half used tells us something about the network.
       const isUsed = 2 * this.#bytes >= this.#limit;
       this.#bytes -= bytes;
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
       if (tookMs < FAST_MS && isUsed) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
-      // What was sent before the last reduction says nothing about the present window.
+      // Ignore messages that were sent before the window last shrank, because they say nothing about its present size.
       else if (tookMs > SLOW_MS && sinceMs >= this.#shrunkMs) {
         this.#limit = Math.max(MESSAGE_BYTES_MIN, this.#limit / 2);
         this.#shrunkMs = nowMs;

@@ -13,16 +13,19 @@ import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
 /** Maximum number of members whose coordinates are remembered. The ones that answered last are kept. */
 export const COORDINATES_MAX = 16_384;
 
-/** After this many round trips our own coordinate has found its place. */
+/** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
-/** While all members answer within NEAR_S there are no distances to learn, and this many are enough. */
+/**
+ * The number of round trips that suffices while all members answer within NEAR_S, because there are then no distances
+ * to learn.
+ */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
 
 /** What we know about the place of another member. */
 interface Place {
   readonly coordinate: Coordinate;
-  /** Its last round trips, s. */
+  /** The member's most recent round trips, in seconds. */
   readonly lately: number[];
   /** The member runs Serf, which expects our coordinate in Serf's form. */
   readonly isSerf: boolean;
@@ -38,11 +41,11 @@ export interface Distances {
   readonly rttMs: Float64Array;
 }
 
-/** Numbers of a coordinate in Places: its vector, error, height and adjustment. */
+/** How many numbers a coordinate takes in Places: its vector, error, height and adjustment. */
 export const PLACE_NUMBERS = DIMENSIONS + 3;
 
 /**
- * The coordinates of all known members, including this one. These are two lists for the same reason as above.
+ * The coordinates of all known members, including this one. As in Distances, two lists are copied faster than pairs.
  */
 export interface Places {
   readonly names: readonly string[];
@@ -71,7 +74,7 @@ export const coordinates: LayerKind<undefined> = {
 class Coordinates implements Layer {
   readonly #port: LayerPort;
   readonly #vivaldi: Vivaldi;
-  /** By name. The member that answered last is at the end. */
+  /** The members' coordinates by name. The member that answered last is at the end. */
   readonly #places = new BoundedMap<string, Place>(COORDINATES_MAX);
   #trips = 0;
   /** Members whose last round trips were all longer than NEAR_S. Kept only until our coordinate has settled. */

@@ -39,7 +39,7 @@ export class Calls {
     return this.#asker.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** `done` gets undefined when there is no answer. */
+  /** Sends a request to another core member. `done` gets undefined when there is no answer. */
   ask(nowMs: number, to: MemberRef, subject: number, fields: readonly Uint8Array[], done: Done): void {
     if (to.name === this.#port.self.name) {
       this.#handle(nowMs, subject, new ByteReader(concatBytes(fields)), done);
@@ -86,9 +86,9 @@ export class Calls {
     return this.#last;
   }
 
-  /** `question` is the Asker's form: subject u8 | timeout u32 | fields. */
-  #send(to: string, id: number, requestId: Uint8Array): boolean {
-    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), requestId.subarray(0, 1), requestId.subarray(5)]);
+  /** `request` is in the Asker's form: subject u8 | timeout u32 | fields. */
+  #send(to: string, id: number, request: Uint8Array): boolean {
+    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), request.subarray(0, 1), request.subarray(5)]);
     const member = this.#port.find(to);
     if (member) this.#port.send(member, body, { isReliable: body.length > PACKET_BYTES_MAX });
     return true;

@@ -12,7 +12,10 @@ const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 export interface Unicast {
   readonly to: string;
   readonly from: string;
-  /** The same on each route that is tried, so the receiver drops copies. 0: the sender has no ids. */
+  /**
+   * The message's id. It is the same on each route that is tried, so the receiver drops duplicates. 0: the sender has
+   * no ids.
+   */
   readonly id: number;
   readonly data: Uint8Array;
 }
@@ -55,7 +58,8 @@ export class UnicastRouter {
     else if (member) this.#tryEach(port.has(member) ? [member] : [], unicast, DELIVERY.absent, done);
     else
       this.#host.find(unicast.to, (cores) => {
-        // A lookup does not carry the message, so after its timeout the message has surely not arrived.
+        // A directory lookup does not carry the message. So if the lookup times out, the message has certainly not
+        // arrived.
         this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], unicast, DELIVERY.absent, done);
       });
   }

@@ -28,7 +28,9 @@ export const KEY_STEP = {
  */
 export const ROTATION_MS = 30_000;
 
-/** Failed members that are remembered, for how long (ms), and how many of them an answer names. */
+/**
+ * The maximum number of failed members that are remembered, for how long (ms), and how many of them an answer names.
+ */
 const FAILED_MAX = 1024;
 const FAILED_MS = 24 * 3600 * 1000;
 const NAMED_MAX = 16;
@@ -55,21 +57,24 @@ export class KeySteps {
   #untilMs = 0;
   /** The failure times of members that have neither returned nor been given up, the oldest first. */
   readonly #failedMs = new BoundedMap<string, number>(FAILED_MAX);
-  /** The program saves the keys, so it answers a change when it has done so. */
+  /** True when the program saves the keys. It then answers a key change itself, after it has saved them. */
   isSavedByProgram = false;
 
   constructor(access: KeyAccess) {
     this.#access = access;
   }
 
-  /** The member table forgets a failed member long before it stops looking for it. */
+  /**
+   * Tracks failed members here, because the member table forgets a failed member long before the reconnect attempts
+   * end.
+   */
   noteMember(nowMs: number, name: string, change: MemberChange): void {
     this.#failedMs.delete(name);
     if (change !== 'dead') return;
     this.#failedMs.set(name, nowMs);
   }
 
-  /** Does a step and returns the answer; undefined when the program gives it. */
+  /** Does a step and returns the answer; undefined when the program will answer instead. */
   handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
     const { keyring } = this.#access;
     if (keyring === undefined || !isFullyEncrypted(this.#access))
@@ -91,7 +96,7 @@ export class KeySteps {
     // After the last step the member is ready for the next change.
     this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
     this.#untilMs = nowMs + ROTATION_MS;
-    // Members that are still missing cannot come back with their keys.
+    // Members that are still missing have only old keys, so they cannot come back.
     if (step === KEY_STEP.keep) this.#failedMs.clear();
     return this.isSavedByProgram ? undefined : outcomeOf(OUTCOME.answer, new Uint8Array(0));
   }

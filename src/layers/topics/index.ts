@@ -9,7 +9,7 @@ import { encodeTopicEvent, isFrame } from './frame.ts';
 
 /** Number of broadcast ids kept for deduplication, since a duplicate may arrive after the tree forgot it. */
 export const TOPIC_IDS_MAX = 16_384;
-/** Ten entries of a digest. The rest of an ack is left to the layers of programs. */
+/** The size of this layer's digest on an ack: ten entries. The rest of the ack is left to the layers of programs. */
 const DIGEST_BYTES = 100;
 
 /** Argument of the command `deliver`: a message that the layer `messages` has received. */
@@ -83,7 +83,8 @@ class Topics implements Layer {
   #open(): Layer {
     if (this.#tree) return this.#tree;
     const { view } = this.#port;
-    // Otherwise a member that joins a busy sender would hold everything for the full wait of ordering.
+    // Shorten the ordering wait after a join. Otherwise a member that joins during a stream of messages would hold them
+    // all for the full timeout.
     const ordered = new OrderedReceiver((sentMs) => sentMs < view.membersChangedMs + view.newsMs);
     this.#tree = new Broadcast(treePortOf(this.#port), this.#queue, ordered);
     return this.#tree;

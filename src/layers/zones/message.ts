@@ -7,9 +7,9 @@ import { ByteWriter } from '../byte-writer.ts';
  *
  *   request   0 | time u32 | digest u32 x 2 | heard u32 x n
  *   answer    1 | the same, with the time of the request
- *   state     2 | turn u32 | name of a zone
- *   ask       3                                  "How are the lines to the other zones?"
- *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
+ *   state     2 | linkEpoch u32 | name of a zone
+ *   ask       3                                  "How are the links to the other zones?"
+ *   links     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  *
  * A heartbeat's digest has two sums over all living members: of the ring position, the incarnation, and the bits 1 and
  * 5 of the capability flags. Zone names are hashed with FNV-1a. Of two states of a zone, the higher link epoch wins.
@@ -23,7 +23,7 @@ export const HEARD_MAX = 64;
 
 /** A relay's report on its link to another zone. */
 export interface ZoneLinkReport {
-  /** As in a ZoneState. So members that have just joined learn which zones are lost. */
+  /** The link epoch, as in ZoneState. From it, members that have just joined learn which zones are lost. */
   readonly linkEpoch: number;
   /** The last round trip, ms; undefined before the first one. */
   readonly roundTripMs: number | undefined;
@@ -47,16 +47,16 @@ const REPORT_FIELDS = [
   'receivedPerSecond',
 ] as const;
 const REPORT_BYTES = 4 + 4 * REPORT_FIELDS.length;
-/** Maximum number of zones that a relay reports. So the report fits into a packet. */
+/** Maximum number of zones that a relay reports, so that the report fits into a packet. */
 export const REPORTS_MAX = 36;
 export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
-/** Relays send it to each other. */
+/** The heartbeat that relays send to each other. */
 export interface Heartbeat {
   readonly kind: typeof ZONE_MESSAGE.request | typeof ZONE_MESSAGE.answer;
   /** When the request was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
-  /** Of the sender's list of members. */
+  /** The digest of the sender's member list. */
   readonly digest: readonly [number, number];
   /** Hashes of the names of all zones from which the sender has heard in the last seconds. */
   readonly heard: readonly number[];
@@ -65,7 +65,9 @@ export interface Heartbeat {
 /** Notifies the members of a zone whether another zone is reachable. */
 export interface ZoneState {
   readonly kind: typeof ZONE_MESSAGE.state;
-  /** Raised with each change. Odd: the zone cannot be reached. */
+  /**
+   * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
+   */
   readonly linkEpoch: number;
   readonly zone: string;
 }
@@ -73,11 +75,11 @@ export interface ZoneState {
 /** A relay's reports on its zone links, sent to a member of its zone. */
 export interface LinkReports {
   readonly kind: typeof ZONE_MESSAGE.links;
-  /** By the hash of the zone's name. */
+  /** The reports, by the hash of the zone's name. */
   readonly reports: ReadonlyMap<number, ZoneLinkReport>;
 }
 
-/** A member asks a relay of its zone for them. */
+/** A member's request to a relay of its zone for LinkReports. */
 export interface LinkReportsRequest {
   readonly kind: typeof ZONE_MESSAGE.ask;
 }

@@ -3,18 +3,21 @@ import type { ZoneLinkReport } from './message.ts';
 
 /** A zone is silent when nobody has heard from it for this long, ms. */
 const SILENT_MS = 3000;
-/** A shorter difference is an update that is still on its way, ms. */
+/** A difference between member lists that lasts less than this is taken for an update in flight, ms. */
 const DIFFERENCE_MS = 1000;
-/** DIFFERENCE_MS for the second and the third relay during a hurry. The first one does not wait. */
+/**
+ * The shorter wait that replaces DIFFERENCE_MS after exchangeSoon(), for the second and third relay, ms. The first
+ * relay does not wait.
+ */
 const HURRIED_MS = 400;
-/** How long a hurry lasts, ms. */
+/** How long exchangeSoon() stays in effect, ms. */
 const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
-/** Largest accepted jump of the link epoch, so that a forged epoch can be superseded. */
+/** The largest accepted jump of the link epoch. It is limited so that a forged epoch can be superseded. */
 const LEAP_MAX = 16;
 
-/** Bytes in a second are an average of so many seconds. */
+/** Byte rates are averaged over this many seconds. */
 const RATE_S = 10;
 
 type Bytes = ReturnType<ZoneView['bytes']>;
@@ -26,16 +29,18 @@ export class ZoneLink {
   /** When we last heard from the zone, and when somebody said that it still hears from it. */
   heardMs: number;
   #confirmedMs: number;
-  /** Raised with each change. Odd: the zone cannot be reached. */
+  /**
+   * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
+   */
   linkEpoch = 0;
-  /** Since when it cannot be reached. */
+  /** Since when the zone has been unreachable. */
   lostMs = 0;
   /** The time since which the member lists have differed, and the member that has the other list. */
   #differsMs: number | undefined;
   #partner: MemberRef | undefined;
-  /** When our lists were the same for the last time. */
+  /** When our member list last equalled that of the zone. */
   #equalMs: number;
-  /** Bytes of the last seconds, the latest last. */
+  /** The byte counters of the last few seconds, the latest last. */
   readonly #measured: (Bytes & { readonly atMs: number })[] = [];
   #exchangedMs = Number.NEGATIVE_INFINITY;
   /** Until this time a difference is a reason to exchange lists at once. */
@@ -61,7 +66,7 @@ export class ZoneLink {
     return !this.isHeard(nowMs) && nowMs - this.#confirmedMs > SILENT_MS;
   }
 
-  /** Another relay says that it hears from this zone. */
+  /** Notes that another relay says that it hears from this zone. */
   onConfirmed(nowMs: number): void {
     this.#confirmedMs = nowMs;
   }
@@ -98,8 +103,8 @@ export class ZoneLink {
   }
 
   /**
-   * Returns the member with which to exchange lists now, if any. `rank` is our place among the relays: the
-   * next one waits a little longer, and usually has nothing left to do.
+   * Returns the member with which to exchange lists now, if any. `rank` is our rank among the relays. Each further
+   * relay waits a little longer, and usually finds nothing left to do.
    */
   dueExchange(nowMs: number, rank: number): MemberRef | undefined {
     if (this.#differsMs === undefined) return undefined;
@@ -111,7 +116,7 @@ export class ZoneLink {
     return this.#partner;
   }
 
-  /** An update has probably been lost. */
+  /** Makes the next exchange of lists happen sooner. Call it when an update has probably been lost. */
   exchangeSoon(nowMs: number): void {
     this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
   }

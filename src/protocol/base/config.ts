@@ -45,8 +45,8 @@ export interface EngineConfig extends TuningValues {
   /** Version of the application's protocol in use. Serf clusters need 4. Default 0. */
   readonly delegateProtocolVersion: number;
   /**
-   * Key of the hashes that delta push-pull compares: four u32 that outsiders cannot guess. Default: derived
-   * from rngSeed.
+   * The key of the hashes that delta push-pull compares: four u32 that outsiders cannot guess. Default: derived from
+   * rngSeed.
    */
   readonly syncKey: Uint32Array | undefined;
 
@@ -72,8 +72,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly memberEvents: readonly MemberEventName[];
   /**
-   * When this process started, ms since 1970. It distinguishes this process from the member's previous ones. Default 0:
-   * it is not announced.
+   * When this process started, ms since 1970. It distinguishes this process from the member's previous processes.
+   * Default 0: it is not announced.
    */
   readonly startedMs: number;
   /** Report each answered probe as an event. Default false, because most programs do not need it. */
@@ -99,16 +99,19 @@ export interface EngineConfig extends TuningValues {
   readonly pingPayload: (() => Uint8Array) | undefined;
   /** Protocols that run over the cluster in addition to membership. They need `extensions`. Default none. */
   readonly layers: readonly LayerSetup[];
-  /** Without it round trips are measured in whole ms, and the time that layers use is not checked. */
+  /**
+   * Measures times in microseconds. Without it, round trips are measured in whole ms, and the time that layers use is
+   * not checked.
+   */
   readonly stopwatch: Stopwatch | undefined;
   /**
-   * This process runs many members, as a load test does. So they do not announce its pauses: that would be
-   * updates from all to all at the same moment.
+   * True when this process runs many members, as in a load test. These members then do not announce the pauses of the
+   * process, because all of them would send an update to all others at the same moment.
    */
   readonly sharesProcess: boolean;
-  /** Sends and takes the heartbeats of the fast profile. Default: the driver provides one. */
+  /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
   readonly heartbeats: HeartbeatOffload | undefined;
-  /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
+  /** Records member events, so that no object is made for them. The engine emits 'logged' instead. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }
 
@@ -126,13 +129,11 @@ export interface MemberLog {
 export interface Stopwatch {
   /** Microseconds since any fixed start. */
   readonly nowUs: () => number;
-  /**
-   * Microseconds of processor time that the process has used. This time is paused when the machine does.
-   */
+  /** Microseconds of CPU time that the process has used. It does not advance while the machine is paused. */
   readonly workedUs: () => number;
 }
 
-/** The settings without a default, and all that should differ from a preset. */
+/** The required settings, and any that should differ from the preset. */
 export type EngineOptions = Pick<EngineConfig, 'name' | 'address'> & Partial<EngineConfig>;
 
 const COMMON = {
@@ -166,7 +167,7 @@ const COMMON = {
 const preset =
   (profile: ProfileName) =>
   (options: EngineOptions): EngineConfig =>
-    // Several times faster than spreading, and a simulation makes thousands of engines.
+    // Object.assign() is several times faster than spreading, and a simulation creates thousands of engines.
     Object.assign({}, COMMON, tuningOf(profile), options);
 
 export const lan = preset('lan');
@@ -187,13 +188,13 @@ const INTEGERS = {
 } as const satisfies Partial<Record<keyof EngineConfig, readonly [number, number]>>;
 
 /**
- * Copies the settings to an object with a fixed shape. V8 stores an object that was made by spreading as a
- * table, a separate one per engine, and every read of it is slow. With a thousand engines in a process this
+ * Copies the settings to an object with a fixed shape. An object that was made by spreading is stored by V8 in
+ * dictionary mode, separately for each engine, and every read of it is slow. With a thousand engines in a process this
  * took one twentieth of all time.
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {
-    // Each packet of an idle cluster needs these. So they come first, next to each other in memory.
+    // An idle cluster reads these fields for every packet, so they come first, next to each other in memory.
     udpBufferBytes: config.udpBufferBytes,
     probeIntervalMs: config.probeIntervalMs,
     probeTimeoutMs: config.probeTimeoutMs,

@@ -3,15 +3,12 @@ import { type GossipEvent, type MemberEvent, ROW_EVENTS } from './types.ts';
 
 const NAMES: ReadonlySet<string> = new Set(ROW_EVENTS);
 
-/** Events about members, which a program must not lose. */
+/** True for an event about a member. A program must not lose such events. */
 export function isMemberEvent(event: GossipEvent): event is MemberEvent {
   return NAMES.has(event.type);
 }
 
-/**
- * Bytes of an event that came from the network, so that others decide about their number. The rest of an
- * event is small.
- */
+/** The size of an event's payload, which the remote sender controls. The rest of an event is small. */
 export function payloadBytes(event: GossipEvent): number {
   return 'payload' in event ? event.payload.length : 0;
 }
@@ -22,7 +19,7 @@ export function isBatchEvent(event: GossipEvent): event is PayloadEvent & { read
   return (event as PayloadEvent).isBatch === true;
 }
 
-/** The events that a batch stands for. */
+/** Splits the event of a batch into one event per message. */
 export function splitBatch(event: PayloadEvent): GossipEvent[] {
   const { from } = event;
   const entries = entriesOf(event.payload);

@@ -3,13 +3,15 @@ import type { Timers } from './timers.ts';
 import type { GossipEvent, ReachabilityState } from './types.ts';
 
 /**
- * Probes in a row that only TCP answered before we conclude that UDP is blocked. Packet loss causes single
- * ones.
+ * The number of consecutive probes answered only over TCP after which we conclude that UDP is blocked. Isolated cases
+ * are caused by packet loss.
  */
 const STREAM_ACKS = 5;
-/** Protocol periods in which a reachable member is probed at least once, but for one case in 3,000. */
+/** A reachable member is probed at least once in this many protocol periods, except in about 1 of 3,000 cases. */
 const UNPROBED_PERIODS = 8;
-/** The least such time, ms. The others may have longer periods than we. */
+/**
+ * The minimum length of the window of UNPROBED_PERIODS, ms. Other members may have longer protocol periods than ours.
+ */
 const UNPROBED_MS_MIN = 8000;
 
 /**
@@ -22,9 +24,9 @@ export class Reachability {
   readonly #timers: Timers;
   readonly #emit: (event: GossipEvent) => void;
   #state: ReachabilityState = 'reachable';
-  /** Probes since the last ack by packet that TCP answered. */
+  /** Probes that only TCP has answered since the last ack over UDP. */
   #streamAcks = 0;
-  /** When the first of them was answered, or when somebody last probed us since then. */
+  /** When the first of those probes was answered, or when we were last probed, whichever is later. */
   #quietSinceMs = 0;
   #isProbed = false;
   #heardMs: number | undefined;
@@ -35,7 +37,7 @@ export class Reachability {
     this.#emit = emit;
   }
 
-  /** A ping or a heartbeat for us has arrived, by packet or by stream. */
+  /** Call this when a ping or a heartbeat for us has arrived, by packet or by stream. */
   onPinged(): void {
     this.#heardMs = this.#timers.nowMs;
     if (this.#streamAcks === 0 && this.#state === 'reachable') return;
@@ -49,14 +51,14 @@ export class Reachability {
     return this.#heardMs === undefined || this.#state === 'tcpOnly' ? 0 : this.#timers.nowMs - this.#heardMs;
   }
 
-  /** True while TCP alone has answered the last probes, and that has not led to a conclusion yet. */
+  /** True while the last probes were answered only over TCP, but we have not drawn a conclusion from that yet. */
   get isInDoubt(): boolean {
     return this.#streamAcks > 0 && this.#state === 'reachable';
   }
 
   /**
-   * A probe of ours was answered by packet, with an ack or a relay's nack. Members that have forgotten us
-   * answer to the source address.
+   * Call this when a probe of ours was answered by packet, with an ack or an indirect prober's nack. Members that have
+   * forgotten us answer to the source address.
    */
   onPacketAck(): void {
     this.#heardMs = this.#timers.nowMs;
@@ -64,7 +66,7 @@ export class Reachability {
     if (this.#state === 'tcpOnly') this.#set('reachable');
   }
 
-  /** A probe of ours was answered only over TCP. */
+  /** Call this when a probe of ours was answered only over TCP. */
   onStreamAck(): void {
     const { nowMs } = this.#timers;
     if (this.#streamAcks++ === 0) {

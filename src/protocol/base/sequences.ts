@@ -7,7 +7,7 @@ export const HEARTBEAT = 0;
 export interface Waiting {
   /** An ack came. `ext` has its capability flags, 0 = none. `payload` is a view of its payload. */
   onAck(nowMs: number, ext: number, payload: Uint8Array): void;
-  /** A relay reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
+  /** An indirect prober reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
   onNack(nowMs: number, evidence: number): void;
   /** Our own ping came back to us, so the address to which we sent it is one of ours. */
   onEcho?(nowMs: number): void;
@@ -19,8 +19,8 @@ export interface Waiting {
  */
 export class Sequences {
   /**
-   * The last one that was made. Usually it is the only one. The numbers are kept as signed ones, because V8
-   * stores those in the object.
+   * The most recently allocated entry, which is usually the only one. Sequence numbers are stored as int32, because V8
+   * does not box those.
    */
   #latest: Waiting | undefined;
   #latestNo = 0;
@@ -34,7 +34,7 @@ export class Sequences {
 
   /** Returns an unused number. From now on `waiting` gets its answers. */
   allocate(waiting: Waiting): number {
-    // 0 is Heartbeat, a ping without an answer.
+    // Skip 0, which is reserved for heartbeats (pings that get no answer).
     do this.#last = (this.#last + 1) | 0;
     while (this.#last === 0 || this.get(this.#last) !== undefined);
     if (this.#latest !== undefined) {

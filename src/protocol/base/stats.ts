@@ -3,10 +3,10 @@ import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
 
 /** Names of REJECT, by code. */
 export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);
-/** Another reason, which is not a REJECT code because the codec does not look at addresses. */
+/** One more reason for a rejection. It is not a REJECT code, because the codec does not look at addresses. */
 const NOT_MEMBER = 'notMember';
 
-/** Upper limits of the groups in which round trips are counted. One more group counts all longer ones. */
+/** Upper bounds of the buckets of the round-trip histogram. One more bucket counts all longer round trips. */
 export const ROUND_TRIP_BOUNDS_MS: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500];
 
 /** Bytes of packets, and of the streams that this member opened. */
@@ -62,7 +62,10 @@ export interface EngineStats {
   probesMoot: number;
   /** Probes without an answer that were blamed on this node itself (protocol §24.2). */
   probesDoubted: number;
-  /** Protocol periods in which most of the never heard members did not answer: somebody invents members. */
+  /**
+   * Protocol periods in which most unverified members did not answer, which suggests that somebody announces fake
+   * members.
+   */
   waryPeriods: number;
   /** Periodic work that was skipped because timers were late. */
   ticksShed: number;
@@ -77,15 +80,18 @@ export interface EngineStats {
   nacksSent: number;
   /** Requests from other members for an indirect probe. */
   relaysAsked: number;
-  /** Refused requests to probe for others: too many were running, or the target is no member. */
+  /** Refused requests to probe for others: too many were running, or the target is not a member. */
   relaysRefused: number;
   /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
-  /** Requests without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO). */
+  /**
+   * Requests that we did not answer, because the datagram that carried them had reached its limit of answers
+   * (ANSWERS_MAX, ANSWER_RATIO).
+   */
   answersRefused: number;
   /**
-   * Updates that were not passed on to other zones, because there were too many. They get them by an exchange
-   * of lists.
+   * Updates that were not passed on to other zones, because there were too many. Those zones get them through a state
+   * exchange.
    */
   zoneNewsHeld: number;
   /** What went to the other zones and came from there, by name of the zone. */
@@ -96,20 +102,20 @@ export interface EngineStats {
   accusationsRefused: number;
   /** Acks and nacks with a sequence number for which nobody waits. */
   acksUnknown: number;
-  /** Pings with another name: the sender has an old address. */
+  /** Pings that were addressed to another member's name, which means that the sender has an outdated address. */
   pingsForOthers: number;
 
   /** Suspicion timers started, after this node's own probe or another member's accusation. */
   suspicionsStarted: number;
   /** Confirmations of a running suspicion by a further accuser. */
   suspicionsConfirmed: number;
-  /** Suspicions that ended with a dead declaration of this node. */
+  /** Suspicions that expired, so that this node declared the member dead. */
   suspicionsExpired: number;
   /** Accusations against this node that it refuted with a higher incarnation. */
   refutations: number;
   /** Updates that claimed a member's name for another address. */
   conflicts: number;
-  /** Those `dead` events in which the member had crashed. In the others it had fallen silent. */
+  /** The `dead` events in which the member had crashed. In all other `dead` events it had fallen silent. */
   membersCrashed: number;
   /** Pings to failed members, to find those that are back. */
   rejoinPings: number;
@@ -125,9 +131,9 @@ export interface EngineStats {
   refusedByAliveFilter: number;
   /** Packets, streams and members from outside `allowedCidrs`. */
   refusedByCidr: number;
-  /** Membership updates beyond membersMax. */
+  /** Membership updates that were refused because the table already held `membersMax` members. */
   refusedByMembersMax: number;
-  /** Newcomers that only an unknown sender had announced, and that did not answer. */
+  /** Newcomers that only an unknown sender had announced, and that did not answer our validation ping. */
   newcomersRefused: number;
 
   /** Packets that were sent only to carry gossip. */
@@ -160,7 +166,7 @@ export interface EngineStats {
   urgentPackets: number;
   /** Messages delivered to layers. */
   layerMessagesReceived: number;
-  /** Messages for layers from a sender that is no member, or beyond the layer's limits. */
+  /** Messages for layers from a sender that is not a member, or beyond the layer's limits. */
   layerMessagesRefused: number;
   /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;
@@ -203,7 +209,7 @@ export interface EngineStats {
   syncBytesReceived: number;
   /** Streams that were dropped: malformed, over a limit, or from a sender that is not allowed. */
   streamsRejected: number;
-  /** Replies to a stream exchange that does not exist. */
+  /** Replies that arrived for an unknown stream exchange. */
   streamRepliesUnknown: number;
 }
 
@@ -235,7 +241,7 @@ export function createStats(): EngineStats {
     acksForwarded: 0,
     answersRefused: 0,
     zoneNewsHeld: 0,
-    // A zone may have the name of a method.
+    // No prototype, because a zone may have a name such as "constructor".
     zoneBytes: Object.create(null),
     accusationsRefused: 0,
     acksUnknown: 0,
@@ -303,7 +309,7 @@ export function countRoundTrip({ roundTrips }: EngineStats, ms: number): void {
   roundTrips.sumMs += ms;
 }
 
-/** Counts the state of a map that came over a stream from an address without a member. */
+/** Counts a map state that arrived over a stream from an address that belongs to no member. */
 export function countUnverified(stats: EngineStats): void {
   stats.streamsRejected++;
   stats.rejected[NOT_MEMBER] = (stats.rejected[NOT_MEMBER] ?? 0) + 1;

@@ -1,6 +1,6 @@
 import { assert } from '../../util/assert.ts';
 
-/** The meaning of a timer. */
+/** The kinds of timers. */
 export const TIMER = {
   /** Start of the next protocol period. */
   probeTick: 0,
@@ -19,7 +19,7 @@ export const TIMER = {
   addressPing: 8,
   /** The driver has not reported on a stream exchange in time. */
   streamEnd: 9,
-  /** An exchange of state before the next regular one, after a join. */
+  /** An extra state exchange after a join, ahead of the next regular exchange. */
   earlyExchange: 10,
   /** The next turn of merging a large state. */
   mergeTurn: 11,
@@ -48,7 +48,7 @@ export const TIMER = {
   zoneUpdates: 24,
   /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
   addressValidation: 25,
-  /** Send others the list of a join burst. */
+  /** Send the list of the members that joined in a join burst. */
   joinList: 26,
   /** The next step of the check of an accusation; `subject` is the id of the check. */
   accusationCheck: 27,
@@ -57,7 +57,7 @@ export const TIMER = {
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
-/** One bit for each kind of timer that other members wait for. */
+/** A bit mask of the timer kinds that are urgent, because other members wait for what they trigger. */
 const URGENT_KINDS = [
   TIMER.indirectNack,
   TIMER.mergeTurn,
@@ -76,39 +76,38 @@ export interface Timer {
   readonly token: number;
 }
 
-/** A token consists of the timer's place and, above it, the number of earlier timers. */
+/** A token has the timer's place (its row in #rows) in its low bits, and a running number in its high bits. */
 const PLACES_MAX = 2 ** 21;
 const MADE_MAX = 2 ** 32;
 
 /**
- * Before any time of a clock. V8 keeps integers of this size in the object, but infinity in a place of its
- * own.
+ * A time that is earlier than any clock time. V8 stores an integer of this size inline, whereas it would box -Infinity.
  */
 export const LONG_AGO_MS = -(2 ** 30);
 
-/** The numbers of a timer, at its place in #rows. */
+/** The offsets of a timer's fields within its row in #rows. */
 const DUE = 0;
-/** 0 at a free place. Then DUE is the next free place plus 1, 0 = none. */
+/** The timer's token, or 0 in a free row. In a free row, DUE holds the next free place plus 1 (0 = none). */
 const TOKEN = 1;
-/** CANCELLED, or what the timer means. */
+/** CANCELLED, or the timer's TimerKind. */
 const KIND = 2;
 const SUBJECT = 3;
 const STRIDE = 4;
 const CANCELLED = -1;
-/** Cancelled timers are removed together when there are more of them than others, and more than this. */
+/** Cancelled timers are purged in one pass when they outnumber both the active timers and this minimum. */
 const CANCELLED_MIN = 16;
 
 /**
- * The timers of an engine, earliest first; timers with the same time fire in the order in which they were
- * made. They are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new
- * one is usually the last, and waits in a line.
+ * The timers of an engine, earliest first; timers with the same time fire in the order in which they were made. They
+ * are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new suspicion timer is
+ * usually due last, and is appended to a FIFO queue, the "line".
  *
- * The numbers of a timer are next to each other in one array, and heap and line contain places. The reason: a
- * process with thousands of engines has tens of thousands of timers. Garbage collections would copy them if
- * they were objects, and each array more is one more wait for memory.
+ * The fields of a timer form one row of a flat array, and the heap and the line contain row indexes ("places"). The
+ * reason: a process with thousands of engines has tens of thousands of timers. Garbage collections would copy them if
+ * they were objects, and each additional array would cost another cache miss.
  *
- * A cancelled timer stays until it is the first one. Nearly all timers are cancelled, and taking each out of
- * the middle would cost more than all the rest.
+ * A cancelled timer stays until it reaches the front. Nearly all timers are cancelled, and taking each out of the
+ * middle would cost more than all the rest.
  */
 export class Timers {
   readonly #rows: number[] = [];
@@ -125,7 +124,7 @@ export class Timers {
   #made = 0;
   /** Time of the current call into the engine, for code that gets no `nowMs`. */
   nowMs = LONG_AGO_MS;
-  /** No timer that other members wait for is due after this time. */
+  /** The latest due time of any urgent timer, that is, of a timer that other members wait for. */
   urgentUntilMs = LONG_AGO_MS;
 
   /** Number of waiting timers. */
@@ -157,7 +156,7 @@ export class Timers {
     return token;
   }
 
-  /** Other members wait for a timer that is due at this time. */
+  /** Records that other members wait for a timer that is due at this time. */
   prioritize(dueMs: number): void {
     if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
   }
@@ -165,7 +164,7 @@ export class Timers {
   /** Cancels a timer. Does nothing when it has fired already, or for token 0. */
   cancel(token: number): void {
     const rows = this.#rows;
-    // The remainder, without a slow division of doubles.
+    // Computes token % PLACES_MAX without the slow modulo operation on doubles.
     const at = (token - Math.floor(token / PLACES_MAX) * PLACES_MAX) * STRIDE;
     if (token === 0 || rows[at + TOKEN] !== token || rows[at + KIND] === CANCELLED) return;
     rows[at + KIND] = CANCELLED;
@@ -213,7 +212,7 @@ export class Timers {
     return top >= 0 && this.#isBefore(top, next) ? top : next;
   }
 
-  /** Moves the line to the start of its array. */
+  /** Moves the entries of the line to the start of its array. */
   #closeUp(): void {
     const first = this.#lineFirst;
     if (first === 0) return;
@@ -222,7 +221,7 @@ export class Timers {
     for (let i = 0; i < this.#lineEnd; i++) this.#line[i] = this.#line[first + i] as number;
   }
 
-  /** True when a new timer is due after all in the line. */
+  /** True when a new timer is due after all timers in the line. */
   #isLast(place: number): boolean {
     return this.#lineFirst === this.#lineEnd || this.#isBefore(this.#line[this.#lineEnd - 1] as number, place);
   }

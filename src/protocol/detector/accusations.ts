@@ -12,14 +12,14 @@ import type { Heartbeats } from './heartbeats.ts';
 import { policyOf } from './policies.ts';
 import { deafMs } from './timing.ts';
 
-/** All engines of a thread use these, each during one call. */
+/** Scratch objects that all engines of a thread share. They are valid only during one call. */
 const record = new RecordView();
 const message = new Uint8Array(UPDATE_BYTES_MAX);
 
 /**
- * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was
- * cut off is wrong about everybody, and need not know it. So a dead declaration counts at once only if its
- * accuser reached a majority meanwhile. Any other waits until we have failed to reach the accused ourselves.
+ * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was cut off is
+ * wrong about everybody, and may not know that. So a dead declaration counts at once only if its accuser could reach a
+ * majority during the suspicion. Any other declaration waits until we have failed to reach the accused ourselves.
  */
 export class Accusations implements AccusationScreen {
   readonly #context: Context;
@@ -46,7 +46,8 @@ export class Accusations implements AccusationScreen {
       const slot = this.#accused();
       if (slot < 0) continue;
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {
-        // A leave is no accusation. One from an unknown address may be forged, so the member hears of it.
+        // A leave is not an accusation. But a leave from an unknown address may be forged, so we notify the member,
+        // which can then refute it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
       } else if (this.#needsCheck(slot, isFromMember)) {
         const claim = kind === MESSAGE.suspect ? 'suspect' : isFromMember ? 'credible' : 'dead';
@@ -66,12 +67,13 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Our own suspicion is long when the member looked spoofed.
+        // Check a dead state even while we already suspect the member, because our suspicion lasts long if the member
+        // looked spoofed.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
       } else if (status === STATUS.dead) {
-        // Only a known sender can pass on the dead declaration of another zone.
+        // Accept a dead declaration from another zone only when a known sender passes it on.
         if (sender >= 0 && scope.believes(MESSAGE.dead, slot, sender))
           this.#check(slot, MESSAGE.dead, self.name, 'dead');
         else this.#checks.add(slot, number, undefined);
@@ -81,7 +83,8 @@ export class Accusations implements AccusationScreen {
   }
 
   /**
-   * A member that nobody reaches does not refute, because it would die again at once. It does when a packet arrives.
+   * True when no other member reaches this node. It then does not refute accusations, because it would be declared dead
+   * again at once. It refutes them as soon as a packet arrives.
    */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;
@@ -111,7 +114,7 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
-      // Our own declaration follows, and nobody will have to check it.
+      // We have won our own majority poll, so we will soon send a confirmed declaration, which nobody has to check.
       if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };

@@ -12,8 +12,9 @@ import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 const PINGS = 3;
 
 /**
- * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). It has crashed
- * if its host refuses indirect probers too, and it answers no ping. In any other case the ring decides.
+ * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). The member has
+ * crashed if its host also refuses the connections of indirect probers, and it answers no ping. In any other case the
+ * decision is left to the ring probe.
  */
 export class CrashProbe extends Ping<ProbeParts> {
   readonly #poll: MajorityPoll | undefined;
@@ -49,11 +50,11 @@ export class CrashProbe extends Ping<ProbeParts> {
     const { slot, incarnation } = this;
     const isOver = nowMs >= this.endMs;
     const stepMs = crashStepMs(context.config, context.farthest.allowanceMs(slot), PINGS);
-    // After a late timer the ack may be unread.
+    // If our timer was late, an ack may have arrived that we have not read yet.
     const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
     if (!this.isCurrent(STATUS.suspect)) this.end('outdated');
     else if (isOver && !hasCrashed) this.end('timeout');
-    // It is worth waiting for the poll: without a majority, every member would check the declaration.
+    // Wait for the majority poll, because without a majority every member would have to check the declaration.
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
       this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);

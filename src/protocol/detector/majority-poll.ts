@@ -7,11 +7,14 @@ import { indirectAckMs, isInFlight, SIZE_KEPT_MS, voteLateMs } from './timing.ts
 import { POLL, type StageOf } from './transitions.ts';
 
 /**
- * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
- * member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
+ * A large cluster is polled by sample. The poll is won when the polled members that answer outnumber those that do not
+ * by this many. A member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
  */
 const LEAD = 16;
-/** Each attempt adds the probers that the lead lacks and some spare ones, up to this many in all. */
+/**
+ * The maximum number of probers in a poll. Each attempt adds as many probers as are still needed to reach LEAD, plus
+ * some spares.
+ */
 const POLLED_MAX = 64;
 const SPARE_PROBERS = 6;
 const ATTEMPTS = 3;
@@ -21,7 +24,7 @@ type Probers = readonly number[];
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
   readonly #port: PingPort;
-  /** The most living members lately, without those that have left since. */
+  /** The recent peak number of living members, minus those that have left since. */
   #size = 0;
   #sizeMs = 0;
   #leaves = 0;
@@ -42,8 +45,9 @@ export class MajorityPolls {
   }
 
   /**
-   * Returns undefined when too few members are alive to win. But a member that has refuted before may be one that few
-   * reach, so then all probers are asked at once, if only for an indirect ack.
+   * Starts a poll about the accused. Returns undefined when too few members are alive to win the poll. The exception is
+   * an accused that has refuted before: it may be reachable by only a few members, so all probers are asked at once, in
+   * the hope of an indirect ack.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
@@ -57,11 +61,11 @@ export class MajorityPolls {
 }
 
 /**
- * Finds out whether a majority of the cluster reaches us, and does not reach the accused: each prober pings it, because
- * a network heals link by link. After a confirmed crash, it is enough that the probers answer us.
+ * Finds out whether a majority of the cluster reaches us but not the accused. Each prober pings the accused itself,
+ * because a partition heals link by link. After a confirmed crash, it is enough that the probers answer us.
  */
 export class MajorityPoll {
-  /** A prober that has heard the accused, so that the poll fails. */
+  /** A prober that has received an ack from the accused. If there is one, the poll fails. */
   ackedBy: number | undefined;
   #stage: StageOf<typeof POLL> = 'open';
   readonly #port: PingPort;
@@ -69,14 +73,17 @@ export class MajorityPoll {
   readonly #hasCrashed: boolean;
   readonly #probers: Probers;
   readonly #half: number;
-  /** Failed members have their share of the sample, as members that do not answer. */
+  /**
+   * A factor that scales the sample, so that members that have already failed count proportionally as members that do
+   * not answer.
+   */
   readonly #weight: number;
-  /** In the order of the probers. */
+  /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
   readonly #isThorough: boolean;
   #attempts = 0;
-  /** When the last answer came, and until when those that are merely late may follow it. */
+  /** When the last answer came, and until when we wait for further late answers. */
   answeredMs = LONG_AGO_MS;
   #awaitedMs = LONG_AGO_MS;
   #ackEndMs: number | undefined;
@@ -117,14 +124,15 @@ export class MajorityPoll {
     return this.#probers.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';
   }
 
-  /** True when no answer has come yet, or they come late. */
+  /** True when no answer has come yet, or the answers come late. */
   get isLate(): boolean {
     return this.#silent.size === this.#asked.length || this.#awaitedMs > this.answeredMs;
   }
 
   /**
-   * Asks those who have not answered. Call it only together with a packet to the accused. Lateness adds no work: it
-   * waits while answers still trickle in, and before the first answer it only repeats a few questions.
+   * Asks the probers that have not answered. Call it only together with a packet to the accused. It adds no load when
+   * answers are late: it sends nothing while they still trickle in, and until the first answer arrives it repeats only
+   * a few requests.
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;
@@ -148,7 +156,7 @@ export class MajorityPoll {
     }
   }
 
-  /** Sends the status of the accused to those who have answered. */
+  /** Sends the status of the accused to the probers that have answered. */
   announce(): void {
     const answered = this.#probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
     const batch = new UpdateBatch();

@@ -5,7 +5,7 @@ import { BURST } from '../table/join-burst.ts';
 
 /** A member becomes idle after this many periods without a late answer. */
 const CALM_PERIODS = 5;
-/** An idle member works in one of this many periods. */
+/** An idle member runs only one out of this many protocol periods, and skips the others. */
 export const IDLE_PERIODS = 4;
 
 /**
@@ -44,22 +44,22 @@ export class ProbePace {
       members.hasTargets &&
       (nowMs - this.#activeMs >= CALM_PERIODS * periodMs || this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;
-    // Many members may have started together. A first idle time of random length spreads their work again.
+    // Many members may have started together. Giving the first idle interval a random length desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);
-    // The phase is kept, or members that were late together would stay in step.
+    // Keep the phase. Otherwise members whose timers were late at the same moment would stay synchronized.
     this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;
     this.#schedule(this.#beganMs + periods * periodMs);
     return this.#isIdle;
   }
 
-  /** An answer is late, or a member needs regular probes. */
+  /** Ends the idle state. Call this when an answer is late, or a member needs regular probes. */
   resume(nowMs: number): void {
     this.#activeMs = nowMs;
     if (!this.#isIdle) return;
     this.#isIdle = false;
     const { config, timers } = this.#context;
     timers.cancel(this.#token);
-    // Continue in the old rhythm, as if we had not been idle.
+    // Keep the phase of the periods, as if we had not been idle.
     const periods = Math.max(1, Math.ceil((nowMs - this.#beganMs) / config.probeIntervalMs));
     this.#schedule(this.#beganMs + periods * config.probeIntervalMs);
   }

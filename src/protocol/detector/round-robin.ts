@@ -13,9 +13,9 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
-/** An idle member probes a random member in one of this many periods in which it works. */
+/** An idle member probes a random member once in this many of the periods that it does not skip. */
 const IDLE_PROBE_PERIODS = 4;
-/** In one of this many other periods we probe our predecessor on the ring, too. */
+/** A member that is not idle also probes its predecessor on the ring, once in this many periods. */
 export const PROOF_PERIODS = 8;
 
 /**
@@ -23,7 +23,7 @@ export const PROOF_PERIODS = 8;
  * running. So a member that does not answer does not delay the others.
  */
 export class RoundRobin {
-  /** At most one per member. */
+  /** The running probes, at most one per member. */
   readonly probes = new Few<RoundRobinProbe>();
   readonly readers: AckReaders;
   readonly ring: Ring;
@@ -49,7 +49,7 @@ export class RoundRobin {
     const isIdle = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
-    // Only the member through which we have joined knows us, and we wait for its list.
+    // In a join burst, only the member through which we joined knows us until its list arrives.
     const awaited = joinBurst.awaitedSlot(nowMs);
     if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
     this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
@@ -62,11 +62,12 @@ export class RoundRobin {
         stats.waryPeriods++;
         this.#probeUnverified(nowMs);
       }
-      // One step for each running probe, and one for the end of the list. Otherwise a cluster of two would not use
-      // every second period.
+      // Allow one step along the probe list for each running probe, and one for the end of the list. Otherwise a
+      // cluster of two would skip every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Only the predecessor hears a member's heartbeats, and may be ill. And an attacker on the path can repeat those
-      // of a dead member, but not the answer to a new sequence number.
+      // Occasionally probe our predecessor, although it sends heartbeats. Only its own predecessor receives them, and
+      // that member may be faulty. Also, an on-path attacker can replay the heartbeats of a dead member, but cannot
+      // answer a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }
@@ -86,7 +87,7 @@ export class RoundRobin {
     }
   }
 
-  /** The time since a call last found new packets. */
+  /** The time since this method last noticed that new packets had arrived, ms. */
   silenceMs(nowMs: number): number {
     const { packetsReceived } = this.#parts.context.stats;
     if (packetsReceived !== this.#packetsThen) this.#heardMs = nowMs;
@@ -95,8 +96,8 @@ export class RoundRobin {
   }
 
   /**
-   * An idle period. The round goes on as if no period was skipped. Members that the ring does not watch are probed as
-   * always, and end the idle state. So are members whose ack a layer needs.
+   * Runs an idle period. The probe order advances as if no period had been skipped. Members that the ring does not
+   * watch, or whose ack a layer needs, are probed as usual and end the idle state.
    */
   #idle(nowMs: number): void {
     const { context, membership, pace } = this.#parts;
@@ -111,13 +112,14 @@ export class RoundRobin {
         pace.resume(nowMs);
         return;
       }
-      // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard it.
+      // Two other members watch this member, and nobody has accused it. So it exists, although we may never have heard
+      // from it.
       if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
     }
     this.#probeOnce(this.ring.predecessor);
   }
 
-  /** Most members that we have never heard do not answer. So they are probed separately from the round. */
+  /** Probes unverified members. Most of them do not answer, so they are probed outside the round-robin order. */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;
     const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);

@@ -2,86 +2,109 @@
 import type { EngineConfig as Config } from '../base/config.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 
-/** A timer of the ring that fires this late shows that we are busy: answers may be unread. */
+/** True when a ring timer fired so late that we must be busy, and answers may be unread. */
 export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs > config.ringTimeoutMs >> 2;
 
-/** A timer of round-robin probing that fires this late shows that we are busy. */
+/** True when a round-robin timer fired so late that we must be busy. */
 export const isLateOnRoundRobin = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
 
 /** The time of a round-robin probe. It grows with the health score (Lifeguard). */
 export const roundRobinProbeMs = (config: Config, score: number): number =>
   scaledProbeIntervalMs(Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1), score);
 
-/** If any packet has arrived within this time, our link is lossy, not dead. */
+/** If any packet has arrived within this time, we consider our network connection lossy, not dead. */
 export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalMs;
 
 /** How late a heartbeat may be. It follows the usual lateness, within bounds. */
 export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
   Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
 
-/** A heartbeat this late follows a lost one, and says nothing about the usual lateness. */
+/**
+ * True when a heartbeat is so late that the previous one must have been lost. It then says nothing about the usual
+ * lateness.
+ */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
 /** A member that nobody has reached for this long has missed several heartbeats, and its probes got no answer. */
 export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
 
-/** Between two probes of a successor that does not know us yet. */
+/** The interval between two probes of a successor that does not know us yet. */
 export const AWAITS_LIST_MS = 2000;
 
-/** The direct and the indirect stage of a ring probe together. An indirect ping takes two round trips. */
+/**
+ * The combined duration of the direct and the indirect stage of a ring probe. An indirect ping takes two round trips.
+ */
 export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
 
-/** Indirect probers that we ask late still need their time, and we will read their answers late too. */
+/**
+ * The extra time for a probe whose timer was late. The indirect probers still need their full time, and we will read
+ * their answers late too.
+ */
 export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
 
-/** For an answer over a stream, which takes two round trips. */
+/** The timeout of a ping over a stream, which takes two round trips. */
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
-/** How long we go on asking a member that others do not hear either. Its suspicion is shorter by the same time. */
+/**
+ * How long we keep pinging a member that the indirect probers do not reach either. The suspicion that follows is
+ * shortened by the same time.
+ */
 export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
-/** Between the three pings of the stage `confirming`. */
+/** The interval between the three pings of the stage `confirming`. */
 export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
-/** The suspicion that follows the stage `confirming`. */
+/** The duration of the suspicion that follows the stage `confirming`. */
 export const corroboratedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
 
-/** With five reminders a suspect usually learns of its suspicion even when four of five packets are lost. */
+/**
+ * The interval between reminders to a suspect. With five reminders a suspect usually learns of its suspicion even when
+ * four of five packets are lost.
+ */
 export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
 
-/** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
+/**
+ * How long a won poll stays open after most probers have answered. A prober sends its nack early, and may still forward
+ * an ack afterwards.
+ */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
 /** True while the vote of a member of another zone may still be on its way, so that it is not asked again. */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
 
-/** How long further votes are awaited after one that took this long. Not positive for one that was on time. */
+/** How long to wait for further votes after a vote that took `tookMs`. Zero or negative if that vote was on time. */
 export const voteLateMs = (config: Config, tookMs: number): number =>
   Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);
 
 /**
  * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail. A vote waits for a CPU four
- * times, each about as long as our timer did.
+ * unconfirmed declaration, which adds to the overload and makes further polls fail. Between our request and our reading
+ * of the answer, a vote waits for a CPU four times, each time about as long as our timer was late.
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
 /** Failed members count as part of the cluster for this long: they may be the other side of a partition. */
 export const SIZE_KEPT_MS = 3_600_000;
 
-/** A suspicion of others is checked after this part of its shortest duration. Most wrong ones are refuted sooner. */
+/**
+ * When to check another member's suspicion: after this fraction of its shortest duration. Most wrong suspicions are
+ * refuted sooner.
+ */
 export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 
-/** Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to that. */
+/**
+ * Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to their load.
+ */
 export const DAMPED_MS = 10_000;
 
-/** What damping adds to a suspicion, and what it makes of a check. */
+/** While flap damping is on, a suspicion is longer by this time, and a check lasts this long. */
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * The check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of an update
- * would cost a whole check. So that of a credible accusation is short while other members fail to answer us.
+ * The duration of the check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of
+ * an update would cost a whole check. So the check of a credible accusation is short while other members fail to answer
+ * us.
  */
 export function ringCheckMs(
   config: Config,
@@ -93,14 +116,14 @@ export function ringCheckMs(
   return isCredible && sinceSilenceMs < 1000 ? config.ringTimeoutMs : config.fastSuspicionMs;
 }
 
-/** Between the pings to a member whose host refuses connections. */
+/** The interval between the pings to a member whose host refuses connections. */
 export const crashStepMs = (config: Config, distanceMs: number, pings: number): number =>
   Math.ceil((config.ringTimeoutMs / 2 + distanceMs) / pings);
 
 /** A timer that fires this late shows that the whole process was paused. Shorter pauses are tolerated anyway. */
 export const PAUSE_MS = 400;
 
-/** How much longer a member may be silent, by the level that it announces in two bits. */
+/** The extra time for which a member may be silent, indexed by the 2-bit pause level that it announces. */
 export const PAUSE_ALLOWANCES_MS = [0, 1000, 2500, 6000] as const;
 
 /** The lowest level that covers a pause with a quarter to spare. */
@@ -109,5 +132,5 @@ export function pauseLevel(pauseMs: number): number {
   return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;
 }
 
-/** How long a pause is announced. One within an hour of another is likely to be followed by more. */
+/** How long a pause is announced. A pause within an hour of the previous one is likely to be followed by more. */
 export const pauseKeptMs = (sinceLastMs: number): number => (sinceLastMs < 3_600_000 ? 3_600_000 : 300_000);

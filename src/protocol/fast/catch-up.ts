@@ -4,14 +4,15 @@ import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
-/** Deaths are repeated for so long, ms. */
+/** A catch-up resends at least the deaths that are younger than this, ms. */
 const RECENT_MS = 20_000;
-/** Deaths with shorter gaps between them belong to one failure, ms. */
+/** Deaths that are less than this far apart count as one mass failure, ms. */
 const GAP_MS = 2000;
 
 /**
- * Which deaths are recent. An overloaded cluster may need longer than RECENT_MS for a mass failure, and to declare a
- * dead leader. Its slice would get the first deaths only by an exchange, and each member would have to check them.
+ * Decides which deaths are recent. An overloaded cluster may need longer than RECENT_MS to detect a mass failure and to
+ * declare a leader dead. That leader's slice would then learn of the first deaths only by a state exchange, and each
+ * member would have to check them.
  */
 export class RecentDeaths {
   #firstMs = LONG_AGO_MS;
@@ -22,7 +23,10 @@ export class RecentDeaths {
     this.#lastMs = nowMs;
   }
 
-  /** The last RECENT_MS, and all of a failure that is still going on. */
+  /**
+   * Returns the time from which deaths count as recent. It covers the last RECENT_MS, and the whole of a mass failure
+   * that is still going on.
+   */
   sinceMs(nowMs: number): number {
     return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > GAP_MS ? nowMs : this.#firstMs - GAP_MS);
   }

@@ -5,29 +5,28 @@ import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
- * A round begins when nobody has joined for this long, ms, or for three times the longest pause between
- * two joins.
- * On a busy machine they come in batches.
+ * A round of sending the join list begins when nobody has joined for this long, ms, or for three times the longest
+ * pause between two joins. On a busy machine, joins come in batches.
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
 /** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
 /**
- * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction
- * of this, because the machine is busy with the joins, they begin less often.
+ * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction of this
+ * interval, because the machine is busy with the joins, they begin less often.
  */
 const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join
- * in a second it is out of date before its end.
+ * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join per
+ * second, the list is outdated before the round ends.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
-/** A leader begins a round at most this often, ms. Anybody can send it a list. */
+/** The minimum interval between a leader's rounds, ms. It is needed because anybody can send the leader a list. */
 export const REPEAT_MS = 500;
 /** Maximum number of members that are sent a list concurrently; fewer when the lists have many rows. */
 const AT_ONCE = 8;
@@ -37,27 +36,27 @@ const ROWS_AT_ONCE = 8192;
 export type ListSender = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
 
 /**
- * Informs everybody when many members join through one (protocol §24.5). One message to each member for
- * each join would be n x n messages. So the member through which they join waits until the join burst is
- * over, and sends the leaders (see SliceLeaders) a list of it. Each leader does the same with its slice. So
- * each member learns of hundreds or thousands at once.
+ * Informs everybody when many members join through one (protocol §24.5). One message to each member for each join would
+ * be n x n messages. So the member through which they join waits until the join burst is over, and sends the leaders
+ * (see SliceLeaders) a list of it. Each leader does the same with its slice. So each member learns of hundreds or
+ * thousands of joins at once.
  */
 export class JoinLists {
   readonly #context: Context;
   readonly #leaders: SliceLeaders;
   readonly #senderOf: (slots: Uint32Array) => ListSender;
-  /** Members that have joined through us lately, and the slots of those of whom nobody has heard. */
+  /** The number of recent joins through us, and the slots of the joiners that we have not announced yet. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
   /** When the last of them joined. */
   #joinedMs = Number.NEGATIVE_INFINITY;
   #quietMs = QUIET_MS;
-  /** Slots of members of whom our slice has not heard. */
+  /** Slots of the members that we have not announced to our slice yet. */
   readonly #forSlice = new Set<number>();
   /** When our slice was last notified. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
-  /** When the next round was planned, when it should begin, and when it must. */
+  /** When the next round was planned, when it should begin, and its latest start. */
   #plannedMs = 0;
   #dueMs = 0;
   #latestMs = 0;
@@ -101,8 +100,8 @@ export class JoinLists {
   }
 
   /**
-   * Another member has sent us this list. If we lead a slice, we pass on what it has not heard from us.
-   * So lists do not go round in circles when two members think that they lead.
+   * Handles a join list that another member has sent us. If we lead a slice, we forward only the members that we have
+   * not announced to it yet. So lists do not loop when two members both consider themselves the leader.
    */
   passOn(nowMs: number, batch: readonly number[]): void {
     if (this.#isEnabled) this.#leaders.update();

@@ -16,13 +16,13 @@ import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Time for an update to reach both neighbours, ms. Until then different digests mean nothing. */
 export const SETTLE_MS = 50;
-/** Changes of this time are sent in packets, ms. */
+/** Changes that are at most this old are repaired with packets, ms. */
 const RECENT_MS = 2000;
-/** Attempts with packets before a state exchange. */
+/** The number of repair attempts with packets before we fall back to a state exchange. */
 const PACKET_ATTEMPTS = 2;
-/** In a join burst a list is probably on its way, so an exchange waits this long, ms. */
+/** How long a state exchange waits during a join burst, ms, because a join list is probably on its way. */
 const LIST_MS = 2000;
-/** While timers are late, a repair is postponed at most this often in a row. */
+/** While timers are late, a repair is postponed at most this many times in a row. */
 const SHED_MAX = 40;
 
 interface RepairParts {
@@ -44,15 +44,15 @@ export class RingRepair {
   readonly #parts: RepairParts;
   readonly #context: Context;
   readonly #shedding: Shedding;
-  /** The successor that has last sent digests, and those. */
+  /** The successor that last sent digests, and its digests. */
   #peer = -1;
   #theirs: Digests | undefined;
-  /** A successor that has sent none yet. */
+  /** A new successor that has not sent digests yet. */
   #awaited: { readonly slot: number; untilMs: number } | undefined;
   readonly #list = new Mismatch();
-  /** Our refutations until the last exchange. */
+  /** The number of our refutations at the last state exchange. */
   #refutations = 0;
-  /** By the id of the checksum. */
+  /** The comparison state of each checksum, by checksum id. */
   #shared: Map<number, Mismatch> | undefined;
   /** Our digest of states when the last tick was scheduled. */
   #noted = 0;
@@ -75,7 +75,7 @@ export class RingRepair {
     this.#noted = stateDigest;
   }
 
-  /** undefined removes the checksum. */
+  /** Sets the checksum with this id. undefined removes it. */
   setChecksum(nowMs: number, id: number, checksum: number | undefined): void {
     this.#shared ??= new Map();
     if (checksum === undefined) {
@@ -97,7 +97,8 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // Their heartbeat shows a change only after SETTLE_MS. But after an update our leader holds the next for longer.
+      // The successor's heartbeat shows a change only after SETTLE_MS. Wait twice as long, because our leader delays an
+      // update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
@@ -106,7 +107,7 @@ export class RingRepair {
     }
   }
 
-  /** Takes over the digest of a heartbeat that the offload has taken. Returns false when there is no new one. */
+  /** Reads the digest of a heartbeat that the offload has received. Returns false when there is no new digest. */
   readOffload(nowMs: number): boolean {
     const { heartbeats, successor } = this.#parts.ring;
     const members = heartbeats.offload?.takeDigest();
@@ -146,8 +147,8 @@ export class RingRepair {
   }
 
   /**
-   * A new successor that sends us no heartbeat has missed the change that made us neighbours. If it has missed that of
-   * its own successor too, nobody compares digests with it.
+   * Watches for the first heartbeat of a new successor. One that sends us no heartbeat has missed the change that made
+   * us neighbours. If it has also missed the change of its own successor, nobody compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -165,7 +166,10 @@ export class RingRepair {
     this.#tickAt(this.#awaited.untilMs);
   }
 
-  /** What differs from the successor's last heartbeat: the list of members, which has no id, and checksums. */
+  /**
+   * What differs from the successor's last heartbeat: the member list (with id undefined), and checksums (with their
+   * ids).
+   */
   #differing(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
     const found: [number | undefined, Mismatch][] = [];
     if (this.#theirs === undefined || this.#peer !== this.#parts.ring.successor) return found;
@@ -185,8 +189,9 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Members that are not on the ring arrive by gossip, and spoofed ones should not arrive at all. But after a cut,
-    // which ends with our refutation, real ones look spoofed.
+    // Do not exchange state in a mixed cluster, where updates about members outside the ring arrive by gossip, or for
+    // spoofed members, which should not spread at all. But real members look spoofed after a partition, so an exchange
+    // is allowed after we have refuted an accusation.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&
@@ -208,14 +213,17 @@ export class RingRepair {
     const { members, stats } = this.#context;
     const before = members.stateDigest;
     this.#refutations = stats.refutations;
-    // The peer may fail during the exchange, which then lasts until its timeout.
+    // Allow the next exchange soon: the peer may fail during this exchange, which then lasts until its timeout.
     this.#list.exchangeMs = nowMs + UNSETTLED_MS;
     this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
       this.#list.pause(atMs, members.stateDigest !== before),
     );
   }
 
-  /** Where the successor does not have the state, the layer compares it with another member after each change. */
+  /**
+   * Repairs a differing checksum. If the successor does not have that state at all, the layer compares it with another
+   * member after each change.
+   */
   #repairShared(nowMs: number, id: number, mismatch: Mismatch): void {
     if (nowMs < mismatch.exchangeMs && !mismatch.hasChanged) return;
     const isShared = this.#theirs?.checksums?.has(id) === true;
@@ -225,7 +233,7 @@ export class RingRepair {
     this.#parts.layers.checksumDiffers(nowMs, id, isShared ? this.#peer : -1);
   }
 
-  /** undefined when there are too many. */
+  /** Returns the recent changes as a batch of updates, or undefined when there are too many. */
   #recentChanges(nowMs: number): UpdateBatch | undefined {
     const { members, unverified, updateMemory } = this.#context;
     const changes = updateMemory.changesSince(nowMs - RECENT_MS);

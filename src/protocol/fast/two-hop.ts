@@ -10,13 +10,18 @@ import type { SliceLeaders } from './slice-leaders.ts';
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
 const PAUSE_MAX_MS = 64;
-/** The limit while many members join, so that packets get full, ms. */
+/** The limit of the pause during a high rate of joins, ms. It is higher, so that packets fill up. */
 const BURST_PAUSE_MAX_MS = 160;
 
-/** The pause after a timer that was this late, ms. On a busy machine packets get fuller. */
+/**
+ * The pause after a timer that fired `lateMs` late, ms. On a busy machine the pause is longer, so packets get fuller.
+ */
 export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs);
 
-/** `slice` includes the next leader. `replicas` are the members of our slice that have maps. */
+/**
+ * The receivers of an update. `slice` includes the leader of the next slice. `replicas` are the members of our slice
+ * that have maps.
+ */
 type Audience = 'leaders' | 'slice' | 'replicas';
 
 /**
@@ -41,7 +46,7 @@ export class TwoHop {
   #pauseMs = PAUSE_MS;
   /** When we lead: the leader of the next slice that we last sent to, -1 = none. */
   #nextLeader = -1;
-  /** Deaths that we still have to repeat to our slice, and to that leader. */
+  /** The deaths that we still have to resend to our slice, and to the leader of the next slice. */
   #sliceCatchUp: CatchUp | undefined;
   #nextCatchUp: CatchUp | undefined;
 
@@ -79,11 +84,11 @@ export class TwoHop {
   /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
   prepare(): void {
     this.#leaders.findFollowers();
-    // Without queued updates, the next slice has a new leader only because members have joined.
+    // Without queued updates, a new leader of the next slice is only the result of joins, so it needs no catch-up.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 
-  /** We have replaced a leader that is gone. */
+  /** Call this when we have replaced a slice leader that is gone. */
   takeOver(nowMs: number): void {
     this.#sliceCatchUp = this.#newCatchUp(nowMs);
     this.#nextCatchUp = this.#newCatchUp(nowMs);
@@ -96,7 +101,7 @@ export class TwoHop {
     if (!this.#isPaused) this.#tickAt(nowMs);
   }
 
-  /** A leader that runs late only sends fuller packets. */
+  /** Schedules the next tick. A leader's timer gets no priority: if it fires late, the packets are only fuller. */
   #tickAt(ms: number): void {
     const { timers } = this.#context;
     timers.schedule(ms, TIMER.urgentNews, 0);

@@ -20,21 +20,24 @@ export class WatchTargets {
     this.#ring = ring;
   }
 
-  /** The host of this member has closed our watch connection, and has refused a new one. */
+  /** Call this when this member's machine has closed our watch connection, and has refused a new one. */
   onRefused(slot: number): void {
     // There is one watch connection, so an earlier refusal is outdated.
     for (const probe of this.#parts.investigations.all('crashProbe')) probe.end('outdated');
     new CrashProbe(this.#parts, slot);
   }
 
-  /** Reports a member that takes no connections, although its heartbeats arrive. */
+  /** Reports a member that accepts no connections, although its heartbeats arrive. */
   onBlocked(nowMs: number, name: string): void {
     const { config, emit } = this.#parts.context;
     if (nowMs - this.#ring.heartbeats.heardMs < 4 * config.ringIntervalMs)
       emit({ type: 'unreached', name, by: 'stream' });
   }
 
-  /** The payload of our ack to a ping over a stream. A heartbeat opens a watch connection. */
+  /**
+   * The payload of our ack to a ping over a stream. A ping with the sequence number of a heartbeat opens a watch
+   * connection.
+   */
   readonly ackPayload = (seqNo: number, from: Address, local: Address | undefined): Uint8Array | null =>
     local && this.#parts.context.self.isFast && seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;
 

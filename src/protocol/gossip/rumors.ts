@@ -115,7 +115,7 @@ export class Rumors {
   }
 
   /**
-   * Remembers the messages of one broadcast or batch that arrived on another way. Returns for each whether it is new.
+   * Remembers the messages of one broadcast or batch that arrived by another route. Returns for each whether it is new.
    * An id has one character for each byte.
    */
   accept(ids: readonly string[], origin: string): boolean[] {
@@ -125,7 +125,7 @@ export class Rumors {
     const areNew = ids.map((id) => this.#seen.add(id + originKey));
     stats.rumorsReceived += ids.length;
     for (const isNew of areNew) if (!isNew) stats.rumorsDuplicate++;
-    // A batch spreads as one update, so one id stands for all.
+    // A batch spreads as one update, so its first new id represents the whole batch.
     const first = ids[areNew.indexOf(true)];
     if (first !== undefined)
       this.#remember(
@@ -153,7 +153,10 @@ export class Rumors {
   }
 }
 
-/** Includes the origin, so that members with equal seeds do not suppress each other's messages. */
+/**
+ * The key for detecting duplicates. It includes the origin, because members with the same PRNG seed generate the same
+ * ids.
+ */
 function keyOf(id: Uint8Array, origin: Uint8Array): string {
   return latin1(id) + latin1(origin);
 }

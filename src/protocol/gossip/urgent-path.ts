@@ -1,12 +1,12 @@
-/** What a membership update is to this member. It decides how the update is spread (protocol §24.4). */
+/** This member's role for a membership update, which decides how the update is spread (protocol §24.4). */
 export const URGENCY = {
-  /** It is only gossiped. */
+  /** The update is only gossiped. */
   none: 0,
   /** We pass on an update that others have too. */
   passedOn: 1,
   /** Nobody else has this update yet. */
   own: 2,
-  /** The same two for members that are new to us. */
+  /** Like passedOn and own, for members that are new to us. */
   joinPassedOn: 3,
   joinOwn: 4,
   /** Like passedOn, for a member that has failed or left. */
@@ -20,15 +20,15 @@ export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 export interface UrgentPath {
   /** True when gossip only speeds up what would be repaired anyway. */
   readonly isRepaired: boolean;
-  /** True when updates about this member may take it. */
+  /** True when updates about this member may take the urgent path. */
   covers(slot: number): boolean;
   /** The ROUTE bits of a new update with this URGENCY. */
   route(nowMs: number, urgency: number): number;
   /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
   send(nowMs: number, route: number, message: Uint8Array): boolean;
-  /** Takes over the announcement of a new member. Returns false when it needs a route. */
+  /** Takes over the announcement of a new member. Returns false when the caller must route the update itself. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
-  /** We learned of this many members from a list. Others announce them. */
+  /** Notes that we learned of this many members from a list. Other members announce them. */
   noteJoins(nowMs: number, count: number): void;
 }
 

@@ -19,7 +19,7 @@ export const ACK_BYTES_MAX = 512;
 const PROGRAM_ID_MIN = 16;
 /** A program's layer is stopped when a single call takes longer than this. */
 export const CALL_MS_MAX = 50;
-/** How many members to draw for each one that is wanted, because not all have the layer. */
+/** The oversampling factor: how many random members to draw for each one wanted, because not all have the layer. */
 const DRAWS = 3;
 /**
  * This bit in the id byte marks the state of a layer, which goes to mergeRemoteState() and not to receive().
@@ -31,8 +31,8 @@ const NO_BYTES = new Uint8Array(0);
 const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
 /**
- * The sender of a message, if its address belongs to no known member. It gets at most as many bytes as it has
- * sent. So nobody can use us to flood somebody else.
+ * Stands for the sender of a message whose address belongs to no known member. We send it at most as many bytes as it
+ * has sent, so that nobody can use us to flood somebody else.
  */
 class UnverifiedMember implements MemberRef {
   readonly name = '';
@@ -70,8 +70,8 @@ interface Running {
   /** Number of messages from each member in the second that began at #secondMs. */
   readonly taken: Map<number, number>;
   /**
-   * Members that have sent a message of this layer. So they have it, even if they have not announced it to us
-   * yet.
+   * Members that have sent a message of this layer. They therefore have the layer, even if they have not announced it
+   * to us yet.
    */
   readonly heard: WeakSet<MemberRef>;
   secondMs: number;
@@ -92,9 +92,7 @@ export class Layers {
   readonly #rounds: LayerGossip;
   readonly #byId: (Running | undefined)[] = [];
   readonly #running: Running[] = [];
-  /**
-   * Those that write to acks, and those that read them. Each packet of a calm cluster is a ping or an ack.
-   */
+  /** The layers that write to acks, and those that read them. In an idle cluster, every packet is a ping or an ack. */
   readonly #ackWriters: readonly Running[];
   readonly #ackReaders: readonly Running[];
   /** True when a program's layer reads acks, even without a payload. */
@@ -143,8 +141,8 @@ export class Layers {
   }
 
   /**
-   * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the
-   * sender, -1 when it is no member. `isKeepable`: nobody changes the message, and it fills most of its memory.
+   * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the sender, -1
+   * when it is not a member. `isKeepable`: nobody changes the message, and it fills most of its memory.
    */
   receive(
     nowMs: number,
@@ -197,7 +195,8 @@ export class Layers {
   }
 
   /**
-   * A message from wrap() was written to a stream. `done` is called when its sender need not wait any longer.
+   * Reports that a message from wrap() was written to a stream. `done` is called when its sender need not wait any
+   * longer.
    */
   written(nowMs: number, slot: number, done: () => void): void {
     const running = this.#running.find(({ layer }) => layer?.written !== undefined);
@@ -234,7 +233,7 @@ export class Layers {
     }
   }
 
-  /** This member has got a broadcast for the first time, or sends one. */
+  /** Notifies the layers that this member has received a broadcast for the first time, or is sending one. */
   noteBroadcast(id: string, origin: string, payload: Uint8Array): void {
     const { nowMs } = this.#context.timers;
     for (const running of this.#running)
@@ -262,7 +261,10 @@ export class Layers {
     return end === 0 ? NO_BYTES : out.subarray(0, end);
   }
 
-  /** The same, if it stays valid until `isAckStale`: the layers that write it are hearsay's own, and have no timer. */
+  /**
+   * Like ackPayload(), but only if the payload stays valid until `isAckStale` is set. That is so when all layers that
+   * write it are hearsay's own and have no timer.
+   */
   standingAckPayload(nowMs: number): Uint8Array | undefined {
     const isStanding = this.#ackWriters.every(({ kind, token }) => kind.id < PROGRAM_ID_MIN && token === 0);
     const payload = isStanding ? this.ackPayload(nowMs) : undefined;
@@ -305,13 +307,16 @@ export class Layers {
     return false;
   }
 
-  /** The member in this slot has another checksum than we; -1: our ring neighbour has none with this id. */
+  /**
+   * Reports that the member in this slot has a different checksum from ours. Slot -1 means that our ring neighbour has
+   * no checksum with this id.
+   */
   checksumDiffers(nowMs: number, id: number, slot: number): void {
     const member = slot < 0 ? undefined : this.#refs.at(slot);
     for (const running of this.#running) this.#call(nowMs, running, (layer) => layer.checksumDiffers?.(id, member));
   }
 
-  /** We exchanged the lists of members with a member. Now send it the states of the layers. */
+  /** Sends a member the states of the layers, after we have exchanged member lists with it. */
   onExchanged(nowMs: number, slot: number, isJoin: boolean): void {
     for (const running of this.#running) this.#sendState(nowMs, running, slot, isJoin ? STATE_FLAG.join : 0);
   }
@@ -366,8 +371,8 @@ export class Layers {
   }
 
   /**
-   * Passes something from a member to a layer. When the layer throws, only this message is dropped. Otherwise
-   * any member could stop the layer on all others.
+   * Passes something from a member to a layer. When the layer throws, only this message is dropped, and the layer keeps
+   * running. Otherwise any member could stop the layer on all other members.
    */
   #passTo(nowMs: number, running: Running, from: MemberRef, step: (layer: Layer) => void): void {
     this.#call(nowMs, running, (layer) => {
@@ -385,8 +390,8 @@ export class Layers {
     const { layer } = running;
     if (layer === undefined) return undefined;
     if (running.kind.limits.ackBytes) this.isAckStale = true;
-    // The time of hearsay's own layers is not checked. On a busy machine a large message may take them
-    // longer, and without them this member would no longer get messages.
+    // Do not time hearsay's own layers. On a busy machine a large message may keep them beyond the limit, and if they
+    // were stopped, this member would no longer get messages.
     const stopwatch = running.kind.id < PROGRAM_ID_MIN ? undefined : this.#context.config.stopwatch;
     const beganUs = stopwatch?.nowUs() ?? 0;
     const workedUs = stopwatch?.workedUs() ?? 0;

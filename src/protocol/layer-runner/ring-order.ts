@@ -3,9 +3,9 @@ import { STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import type { TableView } from '../table/table-view.ts';
 
-/** More than any table has slots. */
+/** An upper bound on the number of slots in any table. */
 const SLOTS = 2 ** 20;
-/** So many bits of a position say in which zone the member is. */
+/** This many high bits of a position identify the member's zone. */
 const ZONE_BITS = 9;
 
 /** Slots of all living members, sorted by their positions, and these positions. */
@@ -15,7 +15,7 @@ export interface RingOrder {
 }
 
 export function ringOrder(members: TableView): RingOrder {
-  // Position and slot in one number: typed arrays sort numbers without calls to JavaScript.
+  // Pack position and slot into one number, because typed arrays sort numbers without calling a JavaScript comparator.
   const keys = new Float64Array(members.slotsEnd);
   let count = 0;
   for (let slot = 0; slot < keys.length; slot++)
@@ -33,7 +33,7 @@ export function ringOrder(members: TableView): RingOrder {
 }
 
 /**
- * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval to
+ * The position of a member for layers. Members of one zone are neighbours, so a message that is forwarded by ring
  * interval crosses the link to each zone once.
  */
 export function positionAt(members: TableView, slot: number): number {

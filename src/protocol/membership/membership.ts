@@ -21,17 +21,20 @@ import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
-/** Before a list brings at least this many more changes, searching all members afterwards may be cheaper. */
+/**
+ * When a list will bring at least this many further changes, one scan of all members afterwards may be cheaper than
+ * tracking each change.
+ */
 const BULK_CHANGES = 64;
 
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
-  /** A run of living members has changed. */
+  /** Called when a run of living members has changed. */
   onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
-  /** So many rows will change that it is cheaper to search all members afterwards. */
+  /** Called before a change of so many rows that it is cheaper to scan all members afterwards. */
   beforeBulkChange(): void;
   /** We have refuted an accusation, so others reach us again. */
   onRefuted(nowMs: number): void;
@@ -44,12 +47,10 @@ export interface TableWatcher {
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
-  /** The failure detector sets these two. */
+  /** The failure detector sets this field and the next. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
-  /**
-   * Runs of slots that the last merge() took from a list. Nobody needs to hear of these members from us.
-   */
+  /** The runs of slots that the last merge() has added from a list of members. We need not announce these members. */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;
   readonly #queue: UpdateQueue;
@@ -128,7 +129,7 @@ export class Membership {
     let at = first;
     let changes = 0;
     const end = first + count;
-    // What follows from a change can cause another merge.
+    // Acting on a change can cause a nested merge, so first queue the updates of the changes that are still listed.
     this.#queue.relay();
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
@@ -137,10 +138,11 @@ export class Membership {
       changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
       const need = neededSpace(table);
-      // When only the list of changes was full, it is empty again by now. Everything else must grow first.
+      // If only the list of changes was full, just retry: it has been emptied by now. Anything else that was full must
+      // grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
-      // Not for packets: they can bring thousands of spoofed members at once.
+      // Evict members only for streams, not for packets, which can bring thousands of spoofed members at once.
       if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -177,8 +179,8 @@ export class Membership {
   }
 
   /**
-   * Announces that a failed member has left, so that nobody waits for it any longer. Returns false when we do not know
-   * it as dead. If the member is alive after all, it refutes this like every other message.
+   * Announces that a failed member has left, so that nobody waits for it any longer. Returns false when its status is
+   * not `dead`. If the member is alive after all, it refutes this like every other message.
    */
   giveUp(nowMs: number, slot: number): boolean {
     const { kernels, members } = this.#context;
@@ -191,7 +193,7 @@ export class Membership {
     return members.status(slot) === STATUS.left;
   }
 
-  /** Applies a message that was valid before. */
+  /** Applies a message that has already been validated. */
   learn(nowMs: number, message: Uint8Array): void {
     const { codec } = this.#context.kernels;
     codec.u8.set(message, codec.inboxOffset);
@@ -223,7 +225,10 @@ export class Membership {
     this.#direct.sayGoodbye(nowMs, incarnation);
   }
 
-  /** Updates about our previous process also come from us, so our own incarnation must not be lower. */
+  /**
+   * Raises our incarnation. We also send the updates about our previous process, so our own incarnation must not be
+   * lower than theirs.
+   */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
@@ -252,13 +257,13 @@ export class Membership {
       this.#applyChanges(nowMs, cause);
   }
 
-  /** We heard from the member itself: it answered, or sent something from its own address. */
+  /** Call this when we have heard from the member itself: it answered, or sent something from its own address. */
   onHeard(slot: number): void {
     const { members, unverified, timers } = this.#context;
     if (!unverified.isUnverified(slot)) return;
     const wasLikelySpoofed = unverified.isLikelySpoofed(slot);
     unverified.onHeard(slot);
-    // Its join was not passed on, because it looked like one of the spoofed members. So do it now.
+    // We did not pass on this member's join, because it looked spoofed. Announce it now.
     if (wasLikelySpoofed && members.status(slot) === STATUS.alive) {
       this.#updates.announceMember(slot);
       this.#watcher.onChange(timers.nowMs, slot);
@@ -267,8 +272,9 @@ export class Membership {
   }
 
   /**
-   * Notes capability flags from a ping or an ack of the member itself. These carry no layers, and a member with flags
-   * but no layers is taken for an old release. So its first flags must come in an alive message (protocol §20).
+   * Notes capability flags from a ping or an ack of the member itself. Pings and acks carry no layer bits, and a member
+   * with flags but no layers is taken for an old release. So its first flags must come in an alive message (protocol
+   * §20).
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;
@@ -278,7 +284,8 @@ export class Membership {
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
     if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
     this.#applyChanges(nowMs, OWN);
-    // The member announces these bits, but its update will no longer be new to us.
+    // The member also gossips these bits, but that update will not be new to us, and we would not forward it. So
+    // forward it to our slice now.
     if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
@@ -288,9 +295,8 @@ export class Membership {
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
-    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too:
-    // RoundRobin probes some of them separately. These may be nearly all, so go round the whole list, but only
-    // once.
+    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too: RoundRobin
+    // probes some of them separately. Nearly all members may be skipped, so allow one full pass over the list.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelySpoofed();
@@ -365,13 +371,16 @@ export class Membership {
     return slots.length;
   }
 
-  /** In a join burst the members of our first list count too, so that we repair if the seed dies. */
+  /**
+   * Counts the members that a list has brought. In a join burst those of our first list count too, so that we start a
+   * repair if the seed through which we joined dies.
+   */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
       this.#urgent.noteJoins(nowMs, count);
   }
 
-  /** Acts on a run of new metadata. Returns false when each needs handling of its own. */
+  /** Acts on a run of new metadata. Returns false when each change must be handled separately. */
   #applyUpdates(nowMs: number, first: number, slots: Int32Array): boolean {
     if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
@@ -383,14 +392,15 @@ export class Membership {
   #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
     if (!this.#urgent.covers(slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
-    // Our zone hears of other zones only from its relays.
+    // Our zone hears of other zones only from its relays, so a relay treats such an update like its own.
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
-    // A second-hand suspicion expires at many members at once. They must not all notify everybody.
+    // A suspicion that we only heard from others expires at many members at once. Its death does not count as our own
+    // update, or they would all notify everybody.
     const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;
     if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
-    // No digest covers a suspicion, or a change of a member that was gone already.
+    // Only gossip a suspicion, or a change of a member that was already gone: no digest covers these.
     if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
     return kind === CHANGE_KIND.dead ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }
@@ -442,7 +452,8 @@ export class Membership {
           break;
         }
         if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
-        // This is our own update that comes back. An answer would now overtake it.
+        // This is our own update about our previous process, which has come back to us. Do not refute now, because the
+        // refutation would overtake that update.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#watcher.onRefuted(nowMs);
@@ -467,8 +478,8 @@ export class Membership {
   }
 
   /**
-   * Who accuses: the sender of a message; the member itself when it left; ourselves when the source is a
-   * push/pull or a probe.
+   * Returns the name of the accuser: the sender of a message; the member itself when it left; ourselves when the source
+   * is a push/pull or a probe.
    */
   #accuser(record: RecordView | undefined, slot: number): Uint8Array {
     const { members, self } = this.#context;

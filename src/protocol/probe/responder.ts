@@ -25,7 +25,7 @@ export const CRASH_STREAMS_MAX = 8;
 const PROBE_ANSWERS = 2;
 const PROBE_ANSWERS_BYTES = 36;
 
-/** All engines of a thread use it, each during one call. */
+/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const standing = new Uint8Array(PING_BYTES_MAX);
 
 /** A ping that we send on behalf of another member (protocol §5.5). */
@@ -62,7 +62,7 @@ class IndirectProbe implements Waiting {
   }
 
   onNack(): void {
-    // Nobody probes for us under this number.
+    // This ping is sent directly, so no nack can come for its sequence number.
   }
 }
 
@@ -93,7 +93,7 @@ export class Responder {
     this.#sequences = sequences;
   }
 
-  /** `report` is called when a hearsay member that we do not know probes us. */
+  /** Sets the callback for when a hearsay member that we do not know probes us. */
   onUnknownPeer(report: UnknownPeerReport): void {
     this.#onUnknownPeer = report;
   }
@@ -116,7 +116,8 @@ export class Responder {
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
     if (slot >= 0 && isGone(members.status(slot))) this.#notifyGone(slot, record, from);
-    // Members behind a changed address announce these facts in their alive messages and acks too.
+    // Trust the ping only if it comes from the member's IP. A member behind address translation also announces its
+    // flags in its alive messages and acks.
     if (ext !== 0 && slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
       this.#membership.onHeard(slot);
       this.#membership.noteExt(nowMs, slot, ext);
@@ -124,7 +125,7 @@ export class Responder {
     return slot;
   }
 
-  /** `slot` is the result of hear(). */
+  /** Answers a ping. `slot` is the result of hear(). */
   answer(nowMs: number, record: RecordView, from: Address, slot: number): void {
     const { self } = this.#context;
     const { ext, number: seqNo } = record;
@@ -145,7 +146,8 @@ export class Responder {
   }
 
   /**
-   * What answer() sends a member of the fast profile, without the sequence number. Empty when it depends on the time.
+   * The ack that answer() would send to a member of the fast profile, without the sequence number. Empty when the ack
+   * depends on the time.
    */
   standingAck(nowMs: number): Uint8Array {
     const payload = this.#layers.standingAckPayload(nowMs);
@@ -155,8 +157,9 @@ export class Responder {
   }
 
   /**
-   * A member that we list as dead or left pings us. It may not know that, or we have missed its refutation.
-   * Without this we would learn that it is alive only with an exchange of state, up to a minute later.
+   * Notifies a member that has pinged us although we list it as dead or left. It may not know its status, or we have
+   * missed its refutation. Without this we would learn that it is alive only with an exchange of state, up to a minute
+   * later.
    */
   #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
@@ -202,7 +205,7 @@ export class Responder {
       const delayMs = indirectNackMs(this.#context, members.find(record.name));
       probe.nackToken = timers.schedule(nowMs + delayMs, TIMER.indirectNack, probe.seqNo);
     }
-    // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
+    // Wait longer than memberlist does: a late ack is still useful while the requester may be waiting.
     const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
     probe.endToken = timers.schedule(nowMs + ttlMs, TIMER.indirectEnd, probe.seqNo);
     const outbox = this.#outbox;
@@ -213,7 +216,10 @@ export class Responder {
     outbox.commit(end, target, this.#piggyback(record.name));
   }
 
-  /** Pings the target over a stream too. The nack waits for that, and says if the connection was refused. */
+  /**
+   * Pings the target over a stream too. The nack is delayed until the outcome is known, and reports whether the
+   * connection was refused.
+   */
   #tryConnection(nowMs: number, probe: IndirectProbe, ping: Uint8Array): void {
     const { config, timers } = this.#context;
     if (config.disableTcpPings || this.#connecting >= CRASH_STREAMS_MAX) return;
@@ -227,14 +233,14 @@ export class Responder {
     });
   }
 
-  /** True when we know this member, but at another address, and no member is at this one. */
+  /** True when we know this member at a different address, and no member has the given address. */
   #isElsewhere(name: Uint8Array, address: Address): boolean {
     return this.#context.members.find(name) >= 0 && !this.#gate.isMember(name, address);
   }
 
   /**
-   * The asker has a wrong address of a member. Say at once that we do not hear the member there. Otherwise
-   * the asker would blame itself for the silence, and keep the address for ever.
+   * Sends a nack at once, because the asker has a wrong address for the member. Otherwise the asker would blame itself
+   * for the silence, and keep the address for ever.
    */
   #denyAddress(record: RecordView, asker: Asker): void {
     const { stats } = this.#context;
@@ -256,10 +262,7 @@ export class Responder {
     this.endIndirectProbe(probe.seqNo);
   }
 
-  /**
-   * Most of the probe timeout is over without an ack. Send the nack now, while the other member still counts
-   * it.
-   */
+  /** Sends the nack when most of the probe timeout has passed without an ack, while the requester still counts it. */
   sendNack(seqNo: number, evidence = 0): void {
     const probe = this.#probes.get(seqNo);
     if (probe === undefined) return;
@@ -272,8 +275,8 @@ export class Responder {
   }
 
   /**
-   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors;
-   * another one would see each as a new message.
+   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors; any other
+   * member would see each retransmission as a new message.
    */
   #piggyback(name: Uint8Array): number {
     const { members } = this.#context;

@@ -83,7 +83,7 @@ export class Acceptor {
     else this.#layers.receive(nowMs, slot, unicast.payload, true);
   }
 
-  /** The payload of a message, and the name that its sender claims. */
+  /** Extracts the payload of a message, and the name that its sender claims. */
   #open(message: Uint8Array): { readonly claimed: Uint8Array; readonly payload: Uint8Array } | undefined {
     const reader = new MsgpackReader(message, 1);
     const { length, from: claimed } = readUserHeader(reader);
@@ -93,9 +93,9 @@ export class Acceptor {
   }
 
   /**
-   * The member that a stream names as its sender, whatever its source address: NAT and routing change that,
-   * and whoever may open streams may also join. A stream without a name, as memberlist sends it, belongs to
-   * the only member with its IP. '' when there is no such member.
+   * Returns the member that a stream names as its sender. The source address is not checked, because NAT and routing
+   * change addresses, and anybody who may open streams could join anyway. A stream without a name, as memberlist sends
+   * it, belongs to the only member with its IP. '' when there is no such member.
    */
   #sender(claimed: Uint8Array, from: Address): string {
     const { members, timers } = this.#context;

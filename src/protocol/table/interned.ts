@@ -22,7 +22,7 @@ export function stringOffset(interner: Interner, id: number): number {
   return heap + (u32[entry + (INTERNER_ENTRY.offset >>> 2)] as number);
 }
 
-/** Length of an interned string. The id must be in use. */
+/** The length of an interned string. The id must be in use. */
 export function stringLength({ u32 }: Interner, id: number): number {
   return u32[internerEntry(u32, id) + (INTERNER_ENTRY.length >>> 2)] as number;
 }
@@ -46,7 +46,7 @@ export class NameTexts {
     if (known !== undefined && this.#isSame(known, id)) return known;
     const bytes = names.bytes(id);
     const text = textOf(bytes);
-    // Only ASCII has as many characters as bytes. Other texts cannot be compared byte by byte.
+    // Cache only ASCII names, which have one character per byte. Other texts cannot be compared byte by byte.
     keep(this.#known, id, text.length === bytes.length ? text : undefined);
     return text;
   }
@@ -67,22 +67,22 @@ export class NameTexts {
   }
 }
 
-/** `text` must be ASCII. */
+/** True when the bytes spell `text`, which must be ASCII. */
 function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): boolean {
   if (length !== text.length) return false;
   for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== text.charCodeAt(i)) return false;
   return true;
 }
 
-/** Data of a member that engines need often. Shared: do not change it. */
+/** Data of a member that engines need often. The object is shared, so do not change it. */
 export interface MemberAttributes {
   readonly address: Address;
   readonly vsn: readonly number[];
 }
 
 /**
- * Words 1 to 4 of the profile show that it is still the same. They contain its versions, its port and an IPv4
- * address. They are fields with signed numbers, because V8 reads those fastest.
+ * Words 1 to 4 of the profile serve to validate the cache entry. They contain its versions, its port and an IPv4
+ * address. They are stored as fields with signed numbers, because V8 reads those fastest.
  */
 interface KnownAttributes extends MemberAttributes {
   readonly word1: number;
@@ -130,7 +130,7 @@ export class Profiles {
     return made;
   }
 
-  /** Nearly all members have the same versions, and share one list. */
+  /** Reads the versions. Nearly all members have the same versions, so they share one array. */
   #vsnAt(u8: Uint8Array, at: number): readonly number[] {
     const last = this.#lastVsn;
     let isSame = last.length === VSN_BYTES;
@@ -140,13 +140,16 @@ export class Profiles {
   }
 }
 
-/** V8 turns an array into a slow table when an index is far behind its end, but not when its length grows. */
+/**
+ * Stores a value by id. V8 switches an array to dictionary mode when an index is far beyond its end, but not when its
+ * length is set first.
+ */
 export function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
   if (id > known.length) known.length = id;
   known[id] = value;
 }
 
-/** The words contain the whole address of IPv4. */
+/** An IPv4 address needs no comparison here, because the four profile words contain all of it. */
 function isIpAt(profile: MemberAttributes, u8: Uint8Array, at: number): boolean {
   if (u8[at + PROFILE.ipLength] === 4) return true;
   const { ip } = profile.address;
@@ -158,7 +161,7 @@ const allNames = new WeakMap<Interner, NameTexts>();
 const allProfiles = new WeakMap<Interner, Profiles>();
 const allAddresses = new WeakMap<Interner, Map<number | string, number>>();
 
-/** The kept texts of an interner with names. */
+/** The cache of decoded texts for an interner of names. */
 export function textsOf(names: Interner): NameTexts {
   let texts = allNames.get(names);
   if (texts === undefined) {
@@ -168,7 +171,7 @@ export function textsOf(names: Interner): NameTexts {
   return texts;
 }
 
-/** The kept objects of an interner with profiles. */
+/** The cache of decoded objects for an interner of profiles. */
 export function profilesOf(profiles: Interner): Profiles {
   let known = allProfiles.get(profiles);
   if (known === undefined) {
@@ -179,8 +182,8 @@ export function profilesOf(profiles: Interner): Profiles {
 }
 
 /**
- * Name ids of members by the address where an engine has found them. So only one of the engines that share an
- * interner has to search for an address. Check before use whether the member is still there.
+ * A cache of members' name ids, by the address at which an engine has found them. The engines that share an interner
+ * share it, so only one of them has to search for an address. Check before use whether the member is still there.
  */
 export function namesByAddress(names: Interner): Map<number | string, number> {
   let known = allAddresses.get(names);

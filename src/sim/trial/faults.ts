@@ -114,7 +114,8 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
                 engine.commandLayer(now, 'broadcast', 'send', { data, wantsReport: i % 4 === 0 });
               }
             });
-            // By gossip, as older members send them. They fill the queue, until the next packet leaves.
+            // Also broadcast by gossip, as older members do. These messages fill the queue until the next packet is
+            // sent.
             simulation.act(first, (engine, now) => {
               for (let i = 0; i < count; i++) engine.broadcast(now, bytesOf(`news ${fault.at} ${i}`));
             });
@@ -134,7 +135,7 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
         },
       ];
     case 'lies': {
-      // An unknown sender who knows the cluster sends forged updates about one member, and invents others.
+      // An unknown sender who knows the cluster sends forged updates about one member, and invents other members.
       const prng = new Prng(Math.round(1000 * (fault.at + fault.strength)));
       const count = Math.max(1, Math.ceil(((untilMs - fromMs) / periodMs) * LIES_PER_PERIOD));
       return Array.from({ length: count }, (_, i) => ({

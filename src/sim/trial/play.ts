@@ -6,11 +6,11 @@ import type { TrialParameters } from './parameters.ts';
 
 /** What happens to a simulated cluster. */
 export interface Playable {
-  /** Throws when a promise is broken. */
+  /** Throws when a guarantee is broken. */
   run(): void;
   /** Virtual time until the healed cluster agreed, ms. */
   readonly healMs: number;
-  /** What counts for the digest beside the trace: the state in the end. */
+  /** The final state, which goes into the digest in addition to the trace. */
   endState?(): Iterable<string>;
 }
 

@@ -86,7 +86,7 @@ class Trial implements Playable {
     const { nodes, clockRates, lanNodes } = this.#parameters;
     const simulation = this.#simulation;
     const { ringIntervalMs, urgentNews } = tuningOf('lan');
-    // Any node may be the only one that is left on its side.
+    // All nodes are seeds, because any node may be the only one left on its side of a partition.
     const seeds = Array.from({ length: nodes }, (_, i) => `n${i}`);
     for (let i = 0; i < nodes; i++) {
       const tuning = lanNodes.includes(`n${i}`) ? { ringIntervalMs, urgentNews } : {};
@@ -118,7 +118,7 @@ class Trial implements Playable {
     for (const { atMs, act } of moments) {
       this.#runTo(atMs, periodMs);
       act();
-      // Check at once. A queue that is too full is so only until its next packet.
+      // Check at once, because an overfull queue lasts only until the node's next packet.
       simulation.run(0);
     }
     this.#runTo(endMs, periodMs);
@@ -138,7 +138,7 @@ class Trial implements Playable {
     network.options = { ...network.options, loss: 0, duplication: 0, reordering: 0, brokenStreams: 0, bandwidth: 0 };
     const startMs = simulation.nowMs;
     const pausedMs = Math.max(0, ...simulation.up.map(({ pausedUntilMs }) => pausedUntilMs - startMs));
-    // Made-up members count too: the more members there are, the longer suspicions last.
+    // Spoofed members count too: the more members there are, the longer suspicions last.
     const known = simulation.up.map(({ engine }) => engine.members().length);
     this.boundMs = pausedMs + liveBoundMs(config, Math.max(simulation.nodes.size, ...known));
     const agree = (): boolean =>
@@ -158,7 +158,8 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // An incarnation that forged updates have raised is followed one leap per exchange, and each leap is gossiped.
+    // Wait until forged incarnations have spread. Members follow a raised incarnation by one bounded leap per exchange,
+    // and each leap is gossiped.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);
@@ -217,7 +218,7 @@ function isTrueEverywhere({ up }: Simulation): boolean {
       const member = node.member(name);
       if (member === undefined || !sameEndpoint(member.address, address)) return false;
       if (member.stalled !== engine.self.stalled) return false;
-      // A node that is several leaps behind catches up with one of them in each exchange (protocol §9.8).
+      // Accept a lower incarnation: a node that is far behind catches up by only one leap per exchange (protocol §9.8).
       return member.incarnation <= engine.self.incarnation && bytesEqual(member.meta, engine.self.meta);
     }),
   );

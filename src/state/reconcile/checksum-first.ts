@@ -17,7 +17,7 @@ import { GAPS_MAX } from './writer-log.ts';
 const FLAG = {
   /** The sums are equal, and the exchange is over. */
   equal: 1,
-  /** Versions have been compared already. The remaining differences need the full comparison. */
+  /** The writers' versions have been compared already. The remaining differences need the full comparison. */
   afterVersions: 2,
   /** The two stores have different hash keys, so they can only compare versions. */
   foreign: 4,
@@ -25,17 +25,21 @@ const FLAG = {
   gappy: 8,
 } as const;
 const FLAGS_ALL = 15;
-/** Above this number of differences per writer, listing all writers is cheaper than listing ranges. */
+/**
+ * Above this ratio of differing records to writers, comparing the versions of all writers is cheaper than comparing
+ * ranges.
+ */
 const MANY_PER_WRITER = 1 / 16;
 
 export interface ChecksumFirstPlan {
   readonly id: number;
-  /** Compares what is covered. This is cheap, but does not find every difference. */
+  /** The strategy that compares coverage (the writers' versions). It is cheap, but does not find every difference. */
   readonly versions: Strategy;
-  /** Compares all records. */
+  /** The strategy that compares all records. */
   readonly full: Strategy;
   /**
-   * With more writers on either side, digests cost more than comparing everything, unless much differs.
+   * When either side has more writers than this, version digests cost more than the full comparison, unless many
+   * records differ.
    */
   readonly writersMax: number;
 }
@@ -59,9 +63,9 @@ interface Checksums {
  * The side that ended a stage of versions sends sums again. "equal" ends the conversation; otherwise the
  * other side opens the full comparison.
  *
- * With many writers the acceptor opens the full comparison at once. If its sums show that much differs, the
- * opener keeps them, and opens a stage of versions first. Afterwards it answers them if something may still
- * differ.
+ * With many writers the acceptor opens the full comparison at once. If the acceptor's sums show many differences, the
+ * opener sets that message aside and opens a stage of versions first. It answers the message afterwards if something
+ * may still differ.
  *
  * The first byte of a message names its strategy. Stores with different hash keys (when not all nodes have
  * the same one yet) compare only versions, and `needsFull` stays true.
@@ -73,12 +77,12 @@ export class ChecksumFirstConversation implements Conversation {
   readonly #own: ConversationStats = newStats();
   readonly #stages = new Map<number, Conversation>();
   #current: Conversation | undefined;
-  /** We have sent sums that are not answered yet. */
+  /** True when we have sent sums that are not answered yet. */
   #isWaiting = false;
   #isOver = false;
   #hasBegun = false;
   #isForeign = false;
-  /** The acceptor's opening of the full comparison, while versions are compared first. */
+  /** The acceptor's opening message of the full comparison, set aside while versions are compared first. */
   #kept: Uint8Array | undefined;
 
   constructor(store: ReconcileStore, options: ConversationOptions, plan: ChecksumFirstPlan) {
@@ -123,7 +127,7 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // When the versions show no difference, it lies among the writes that both sides cover.
+      // When comparing versions has found nothing, the difference must lie among the writes that both sides cover.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }
@@ -142,7 +146,7 @@ export class ChecksumFirstConversation implements Conversation {
     const { log } = this.#store;
     const isAnswer = (theirs.flags & (FLAG.equal | FLAG.foreign)) !== 0;
     const isAfter = (theirs.flags & FLAG.afterVersions) !== 0;
-    // Sums are allowed at the start and after versions, but never twice at the same point. Otherwise two
+    // A message with sums is allowed at the start and after versions, but never twice at the same point. Otherwise two
     // sides could continue for ever.
     const isInTurn = isAnswer
       ? this.#isWaiting
@@ -175,8 +179,8 @@ export class ChecksumFirstConversation implements Conversation {
     if (this.#kept) return this.#resume(nowMs, this.#kept);
     const isFew = Math.max(log.writers, theirs.versions.count) <= writersMax;
     const isGapped = (theirs.flags & FLAG.gappy) !== 0 || log.isGappy;
-    // The full comparison also fills an empty store. After an interruption it continues where it stopped,
-    // even if records were replaced.
+    // Use the full comparison to fill an empty store, too. After an interruption it continues where it stopped, even if
+    // records were replaced.
     const isEmpty = theirs.records.count === 0 || this.#store.index.size === 0;
     const stage = !isAfter && !isCovered && isFew && !isGapped && !isEmpty ? versions : full;
     return { reply: this.#stage(stage).begin(nowMs), isDone: false, refused: undefined };

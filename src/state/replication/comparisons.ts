@@ -1,9 +1,12 @@
 import type { Prng } from '../../util/prng.ts';
 import { type ExchangeReport, NO_MAP } from './exchanges.ts';
 
-/** Number of members to compare with. One is not enough, because it may have started, or be leaving, too. */
+/**
+ * Number of members to compare with. One is not enough, because that member may also have just started, or also be
+ * leaving.
+ */
 export const MEMBERS = 3;
-/** When an exchange makes no progress for this long, ms, another member is asked beside it. */
+/** When an exchange makes no progress for this long, ms, another member is asked in parallel. */
 export const STALLED_MS = 1000;
 /** A member is asked again this long after an exchange has failed, ms. */
 export const RETRY_MS = 200;
@@ -14,7 +17,7 @@ export interface ComparisonsPort {
   activeMs(peer: string): number;
 }
 
-/** Complete comparisons of a map with several members, for its start and for its handover. */
+/** Runs complete comparisons of a map with several members, for the initial sync and for the handover. */
 export class Comparisons {
   readonly complete = new Set<string>();
   /** Members that have answered that they do not have the map. */
@@ -37,7 +40,7 @@ export class Comparisons {
     return this.#running.has(peer) && nowMs - this.#port.activeMs(peer) >= STALLED_MS;
   }
 
-  /** Begins exchanges with random ones of these members, until `count` of them have one that makes progress. */
+  /** Begins exchanges with randomly chosen `peers`, until `count` of them have an exchange that makes progress. */
   ask(nowMs: number, peers: readonly string[], count: number): void {
     const isFree = (peer: string): boolean =>
       !this.#running.has(peer) && nowMs - (this.#failedMs.get(peer) ?? Number.NEGATIVE_INFINITY) >= RETRY_MS;

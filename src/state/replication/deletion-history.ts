@@ -7,7 +7,7 @@ const RETRY_MS = 250;
 const TRIES = 3;
 /** Members whose history is fetched after the map was opened. */
 const FIRST_SOURCES = 3;
-/** Shortest pause between two fetches after that, ms. A history has up to 150 kB. */
+/** The shortest pause between two later fetches, ms. A history has up to 150 kB. */
 const PAUSE_MS = 300_000;
 /** A requested history is accepted for this long, ms: the timeout of a stream. */
 const ANSWER_MS = 15_000;
@@ -18,9 +18,9 @@ interface Request {
 }
 
 /**
- * Passes the graves of a map from member to member. Tombstones are collected, so a member that started or was
- * away after a deletion has no other proof of it, and would accept the key from an old snapshot. With this
- * the proof outlives every member that took part in the deletion.
+ * Passes the deletion history of a map (PurgedTombstones) from member to member. Tombstones are collected, so a member
+ * that started or was away after a deletion has no other proof of it, and would accept the key from an old snapshot.
+ * This way the proof outlives every member that took part in the deletion.
  */
 export class DeletionHistory {
   readonly #store: MapStore;
@@ -46,14 +46,14 @@ export class DeletionHistory {
     return dueMs;
   }
 
-  /** Members are back that were unreachable. They may have collected tombstones that we never saw. */
+  /** Call this when unreachable members are back. They may have collected tombstones that we never saw. */
   noteReunion(): void {
     this.#mayHaveGaps = true;
   }
 
   /**
-   * We have compared the map with a member, so we cover the writes that its graves are about. `isOlder`: its copy has
-   * existed for longer than ours.
+   * Call this after comparing the map with a member. We then cover the writes that its deletion history refers to.
+   * `isOlder` is true when its copy has existed for longer than ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =
@@ -78,7 +78,7 @@ export class DeletionHistory {
     }
   }
 
-  /** The answer to a member's request. It has no graves when the member has the same. */
+  /** The answer to a member's request. It omits the history when the member's checksum equals ours. */
   answer(nowMs: number, request: Uint8Array): Uint8Array {
     const { index } = this.#store;
     const { purged } = this.#store.tombstones;
@@ -95,7 +95,7 @@ export class DeletionHistory {
     const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];
     if (!input.isComplete()) return false;
     const { tombstones, index, limitMs } = this.#store;
-    // With another secret, the places are those of other keys.
+    // With a different secret, the member's buckets stand for different keys, so its history is ignored.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
     tombstones.purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
     this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);

@@ -2,21 +2,25 @@ import type { Prng } from '../../util/prng.ts';
 import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS, STALLED_MS } from './comparisons.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 
-/** A transfer ends after this time, ms, even if it makes progress: the process is about to be killed. */
+/**
+ * The time limit of a handover, ms. It applies even if the transfer makes progress, because the process is about to be
+ * killed.
+ */
 const HANDOVER_MS_MAX = 30_000;
 
 export interface HandoverRequest {
-  /** Gives up when no record has been sent for this long, ms. */
+  /** The handover gives up when no record has been sent for this long, ms. */
   readonly idleMs: number;
-  /** False when the cluster has no other live member, which might be about to announce the map. */
+  /** True when the cluster has another live member. Such a member might be about to announce the map. */
   hasCompany(): boolean;
   /** `isTaken` is true when another member has all records of this replica. */
   done(isTaken: boolean): void;
 }
 
 /**
- * Gives a map to other members before this one leaves. It cannot know whether its copy is the last complete one: the
- * others may have just started. So it compares the map with up to three, which costs a few packets if they have it.
+ * Gives a map to other members before this one leaves. This member cannot know whether its replica is the last complete
+ * one, because the others may have just started. So it compares the map with up to three members, which costs only a
+ * few packets if they are up to date.
  */
 export class Handover {
   /** When advance() is due, unless a message comes first. */
@@ -46,7 +50,7 @@ export class Handover {
     const missing = (nearest.length >= MEMBERS ? nearest : names).filter((peer) => !complete.has(peer));
     const isTaken = complete.size > 0;
     const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.hasCompany()));
-    // The full time is spent only on a member that has the map, and on which its survival depends.
+    // Wait the full idle time only while nobody has taken the map, and there is a member that could take it.
     const idleMs = Math.min(this.#request.idleMs, isTaken || missing.length === 0 ? STALLED_MS : HANDOVER_MS_MAX);
     const endMs = Math.min(this.#progressMs + idleMs, this.#beganMs + HANDOVER_MS_MAX);
     if (isOver || nowMs >= endMs) {
@@ -58,15 +62,16 @@ export class Handover {
     return false;
   }
 
-  /** The map was closed, so there is nothing left to lose. */
+  /** Cancels the handover when the map has been closed, because there is nothing left to lose. */
   cancel(): void {
     this.#request.done(true);
   }
 }
 
 /**
- * Follows an exchange that has sent records with a second one. We may know that the first is complete before the other
- * side does, which would take our leave for the loss of the rest.
+ * After an exchange that has sent records, runs a second one as confirmation. The first exchange may be complete for us
+ * before it is for the other side. If we left then, the other side would conclude that the rest of the transfer was
+ * lost.
  */
 function confirmed(exchange: ComparisonsPort['exchange']): ComparisonsPort['exchange'] {
   return (nowMs, peer, report) =>

@@ -19,7 +19,7 @@ export class LargeRecords {
     this.#store = store;
   }
 
-  /** The request for those that we lack; undefined when there are none. */
+  /** The request for the named records that we lack; undefined when there are none. */
   request(nowMs: number, names: readonly RecordName[]): Uint8Array | undefined {
     const { log } = this.#store.table;
     const wanted = names.filter(
@@ -32,8 +32,8 @@ export class LargeRecords {
   }
 
   /**
-   * The requested records, of about `bytesMax` at most. The member finds the rest in an exchange. Returns undefined
-   * when the request cannot be read.
+   * Returns the requested records, up to about `bytesMax` bytes. The requester gets the rest through an exchange.
+   * Returns undefined when the request cannot be read.
    */
   answer(request: Uint8Array, bytesMax: number): StateEntry[] | undefined {
     const input = new MessageReader(request);

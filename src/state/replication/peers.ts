@@ -6,15 +6,20 @@ export interface Peer {
   readonly name: string;
   readonly isLive: boolean;
   readonly hasLeft?: boolean;
-  /** The member no longer matters to maps: it was removed from the member list, or it is alive and has no map. */
+  /**
+   * True when the member no longer matters to maps: it was removed from the member list, or it is alive and has no map.
+   */
   readonly isAbsent?: boolean;
   /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
   readonly goneSinceMs: number;
-  /** It reads packed messages. */
+  /** True when the member can read packed (compressed) messages. */
   readonly unpacks?: boolean;
-  /** It and we need each record only once, and are on the same ring. */
+  /**
+   * True when the member is on the same ring as this node. The ring repairs missed records, so each record is sent only
+   * once.
+   */
   readonly isRepaired?: boolean;
-  /** It announces which maps it has, and tells when owners have ended. */
+  /** True when the member announces which maps it has, and can tell us when owners have ended. */
   readonly announces?: boolean;
   /** The start of its process by its own clock, ms since 1970; 0 when it is unknown. */
   readonly startedMs?: number;
@@ -48,36 +53,39 @@ export class PeerTracker {
   readonly #known: ReadonlyMap<string, Peer>;
   /** Peers that are not live, the one that was checked longest ago first. */
   readonly #gone = new Set<string>();
-  /** Members that have written a record before their announcement of maps came, with their start. */
+  /** Members that have written a record before their announcement of maps came, each with its start time. */
   readonly #writers = new Map<string, number>();
-  /** undefined: the member has to be read from the table. */
+  /**
+   * The members that have changed, by name. A value of undefined means that the member has to be read from the table.
+   */
   #changed = new Map<string, MemberLike | undefined>();
   #isAllChanged = false;
   #ownZone: string | undefined;
   #isRepaired = false;
 
-  /** `known` are the peers with all changes that take() has returned. */
+  /** `known` holds the current peers, updated with all changes that take() has returned. */
   constructor(source: MemberSource, known: ReadonlyMap<string, Peer>) {
     this.#source = source;
     this.#known = known;
   }
 
   /**
-   * The event can be older than a read of the table, so it is not believed that a member has no maps. Returns false
-   * when it does not concern maps.
+   * Notes a member event. It may be older than our last read of the table, so when it says that a member has no maps,
+   * the table is read again. Returns false when the event does not concern maps.
    */
   note(member: MemberLike): boolean {
     const { name } = member;
     if (member.replicates) this.#changed.set(name, member);
-    // A live member that is no peer becomes one only with a later event, or with a record.
+    // A live member that is not a peer becomes a peer only with a later event, or with a record.
     else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
       this.#changed.set(name, undefined);
     return this.#changed.has(name);
   }
 
   /**
-   * A map that this member opened at `openedMs` has written a record. When a thousand members open their maps
-   * at once, gossip announces only about 200 per second, and meanwhile rumors would miss some of them.
+   * Notes that this member has written a record to a map that it opened at `openedMs`, so that it counts as a peer at
+   * once. When a thousand members open their maps at once, gossip announces only about 200 per second, and meanwhile
+   * rumors would miss some of them.
    */
   noteWriter(name: string, openedMs: number): void {
     const member = this.#source.member(name);
@@ -106,8 +114,8 @@ export class PeerTracker {
       this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
-    // No event says that a member is forgotten. Checking one more than may be added keeps their number
-    // bounded.
+    // No event reports that a member was removed from the table, so some gone peers are rechecked here. Their number
+    // stays bounded, because each call checks one more peer than it can add.
     let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;

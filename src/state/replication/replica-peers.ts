@@ -3,32 +3,35 @@ import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
-/** A member that cannot announce its maps is presumed to have a map again this long after it has refused it, ms. */
+/**
+ * How long a refusal ("I do not have this map") counts for a member that cannot announce its maps, ms. Afterwards the
+ * member is again presumed to have the map.
+ */
 const REFUSAL_MS = 60_000;
 
 /** When a member opened the map. Infinity: it does not have the map. undefined: it has not announced its maps. */
 export type Announced = (peer: Peer) => number | undefined;
 
 /**
- * The live members that share one map with this node, by zone. Their announcements say who does (MapDirectory), and a
- * message about the map may be faster than its sender's announcement.
+ * The live members that share one map with this node, by zone. They are known from their announcements (MapDirectory),
+ * or from a message about the map, which may arrive before its sender's announcement.
  *
  * Releases up to 0.3.0 announce only that they have some map. Such a member is presumed to have this one, unless it
- * refuses a message about it. So is a new member until its first announcement arrives.
+ * refuses a message about it. The same holds for a new member until its first announcement arrives.
  */
 export class ReplicaPeers {
-  /** Those of our zone, and those without one. */
+  /** The peers in our zone, and those without a zone. */
   readonly near = new PeerSet();
-  /** The other zones that have any. */
+  /** The peers in other zones, by zone. */
   readonly remoteZones = new Map<string, PeerSet>();
   readonly #peers: ReadonlyMap<string, Peer>;
   readonly #isLocal: boolean;
   readonly #announced: Announced;
-  /** Members that have sent a message about the map since their last announcement, which lacks it. */
+  /** Members that have sent a message about the map, although their last announcement does not list it. */
   readonly #shown = new Set<string>();
   /** Members without an announcement that have refused a message, the earliest first. */
   readonly #refusedUntil = new Map<string, number>();
-  /** The near ones that depend on gossip. */
+  /** The near peers that depend on gossip. */
   readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 
@@ -45,13 +48,13 @@ export class ReplicaPeers {
     return size;
   }
 
-  /** The same array until something changes. */
+  /** The names of all these peers. The same array is returned until something changes. */
   get names(): readonly string[] {
     this.#names ??= [this.near, ...this.remoteZones.values()].flatMap(({ names }) => names);
     return this.#names;
   }
 
-  /** Those of our zone, or all when it has none. */
+  /** The peers in our zone, or all peers when our zone has none. */
   get nearest(): readonly string[] {
     return this.near.size > 0 ? this.near.names : this.names;
   }
@@ -73,7 +76,7 @@ export class ReplicaPeers {
     return next;
   }
 
-  /** The one that opened the map first, as far as we know. */
+  /** The peer that opened the map first, as far as we know. */
   oldest(): { readonly name: string; readonly openedMs: number } | undefined {
     let oldest: { name: string; openedMs: number } | undefined;
     for (const name of this.names) {
@@ -84,7 +87,7 @@ export class ReplicaPeers {
     return oldest;
   }
 
-  /** The live members with other maps only: those of our zone, or all when none of it has this map. */
+  /** The live members that have only other maps. Limited to our zone, unless no member of our zone has this map. */
   others(): string[] {
     const isNear = this.near.size > 0;
     return [...this.#peers.keys()].filter(
@@ -114,7 +117,10 @@ export class ReplicaPeers {
     return this.#isLocal && this.isRemote(name);
   }
 
-  /** A peer or its announcement has changed. It was `before`. Returns true when it shared the map then. */
+  /**
+   * Call this when a peer or its announcement has changed. `before` is the peer's previous state. Returns true when the
+   * peer shared the map before the change.
+   */
   update(name: string, before: Peer | undefined): boolean {
     const peer = this.#peers.get(name);
     const isSameProcess = before?.isLive === true && peer?.isLive === true && peer.startedMs === before.startedMs;
@@ -129,7 +135,9 @@ export class ReplicaPeers {
     return did;
   }
 
-  /** A member has sent a message about the map. Returns true when it did not count as a replica peer. */
+  /**
+   * Notes that a member has sent a message about the map. Returns true when it did not count as a replica peer before.
+   */
   noteMessage(name: string): boolean {
     if (this.has(name) || !this.mayShare(name)) return false;
     if (!this.#refusedUntil.delete(name)) this.#shown.add(name);
@@ -138,8 +146,9 @@ export class ReplicaPeers {
   }
 
   /**
-   * A member has said that it does not have the map. That may be older than its announcement, and never overrides it.
-   * Returns true when it no longer counts as a replica peer.
+   * Notes that a member has said that it does not have the map. This refusal may be older than the member's
+   * announcement, so it never overrides an announcement. Returns true when the member no longer counts as a replica
+   * peer.
    */
   noteRefusal(nowMs: number, name: string): boolean {
     const peer = this.#peers.get(name);
@@ -190,7 +199,7 @@ export class ReplicaPeers {
   }
 }
 
-/** Elects one member for a job without a message: the first by name. */
+/** True when `name` sorts before all others. This elects one member for a job without any message. */
 export function isFirst(name: string, others: readonly string[]): boolean {
   return others.every((other) => other > name);
 }

@@ -17,7 +17,7 @@ const NAMES_MAX = 1024;
 interface Hot {
   readonly slot: number;
   readonly sequence: number;
-  /** Transmissions that are left, and how many of them a burst cancels. */
+  /** The number of remaining transmissions, and how many of them are spare, so that a burst may drop them. */
   left: number;
   spare: number;
 }
@@ -35,9 +35,9 @@ export interface RecordName {
  */
 export class RecordRumors {
   readonly #store: MapStore;
-  /** By slot, so that a newer update replaces an older one. */
+  /** The records to spread, by slot, so that a newer update replaces an older one. */
   readonly #hot = new Map<number, Hot>();
-  /** Records that were left out because too many were waiting. */
+  /** The number of records that were left out because too many were waiting. */
   dropped = 0;
 
   constructor(store: MapStore) {
@@ -81,8 +81,9 @@ export class RecordRumors {
   }
 
   /**
-   * Makes up to `most` packets for each of these members, first of the records with most transmissions left.
-   * A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
+   * Makes up to `most` packets for each of these members, beginning with the records that have the most transmissions
+   * left. Each packet is built once, and goes to as many of these members as its first record has transmissions left.
+   * `send` must copy the packet.
    */
   pack(
     capacity: number,
@@ -122,7 +123,7 @@ export function isSentByName(entry: StateEntry, capacity: number): boolean {
   return entryBytesMax(entry) + entry.writer.length > capacity * LARGE_SHARE;
 }
 
-/** All drafts of a thread use these, each during one call. */
+/** Scratch buffers that all drafts of a thread share. They are valid only during one call. */
 const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
 
 /** One packet of rumors. */
@@ -131,7 +132,7 @@ class Draft {
   readonly #writer = new EntryWriter(draftBody);
   readonly #names: RecordName[] = [];
   #entries = 0;
-  /** Bytes beside the entries: the counts and the names. */
+  /** The bytes in the packet besides the entries: the counts and the names. */
   #otherBytes = 8;
 
   constructor(capacity: number) {

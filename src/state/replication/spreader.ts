@@ -9,26 +9,28 @@ import { isSentByName, RecordRumors } from './rumors.ts';
 
 /** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
-/** Up to this many members get records from their origin, and more from the slice leaders. */
+/**
+ * Up to this many members get records directly from their origin. A larger cluster gets them through the slice leaders.
+ */
 const DIRECT_MAX = 32;
-/** As a receiver: our engine, which sends to the slice leaders. */
+/** A pseudo receiver: our own engine, which sends to the slice leaders. */
 const SLICES = [''];
 /**
- * How often a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
+ * How many times a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
  * everybody, up to this number of members.
  */
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
- * With more waiting records than this, those of others are passed on only so many times. That misses about
- * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost. That
- * takes up to 1.5 s.
+ * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. That
+ * misses about e^-3, or 5 %, of the members. For that many records, an exchange is cheaper than further copies. The
+ * repair takes up to 1.5 s.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
-/** How often a new record is sent to each other zone, to another member each time. */
+/** How many times a new record is sent to each other zone, to a different member each time. */
 const REMOTE_COPIES = 2;
-/** Until these copies have spread, ms. */
+/** The time that these copies need to spread, ms. */
 const REMOTE_MS = 600;
 
 export interface SpreaderOptions {
@@ -50,7 +52,7 @@ export interface Arrival {
 interface SpreaderPort {
   /** `kind` is BODY.rumors, BODY.relayed or RECORDS. Must copy the packet. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
-  /** Records were left to anti-entropy. */
+  /** Called when too many records were waiting, so that some were left to anti-entropy. */
   overflowed(): void;
   /** Begins an exchange. */
   compare(nowMs: number, peer: string): void;
@@ -61,7 +63,7 @@ interface SpreaderPort {
  * member once (protocol §25). Otherwise every member gossips it. A packet is encoded once for all its receivers.
  */
 export class Spreader {
-  /** Set it while the store applies the records of a message. */
+  /** The message whose records the store is applying. The caller sets it for that time. */
   arrival: Arrival | undefined;
   readonly #store: MapStore;
   readonly #peers: ReplicaPeers;
@@ -72,10 +74,10 @@ export class Spreader {
   readonly #gossip: RecordRumors;
   readonly #hub: HubRoute;
   readonly #remoteZones = new Map<string, RecordRumors>();
-  /** Nothing is sent before these times. */
+  /** The earliest times for the next direct send and the next gossip round. */
   #onceMs: number;
   #gossipMs: number;
-  /** When we compare the map with the other zones. undefined: at the next tick it has to be planned. */
+  /** When we compare the map with the other zones. undefined means that the next tick has to plan the comparison. */
   #compareMs: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -91,7 +93,8 @@ export class Spreader {
     this.#options = options;
     this.#prng = prng;
     this.#port = port;
-    // Members drop the messages of one that has only just joined. Nodes that start together do not send together.
+    // Delay the first send, because members drop the messages of a member that has only just joined. The jitter keeps
+    // nodes that start together from sending together.
     this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
     this.#gossipMs = this.#onceMs;
     this.#once = new RecordRumors(store);
@@ -113,7 +116,8 @@ export class Spreader {
   }
 
   /**
-   * The store has accepted a record. `isOrigin`: no other member has it, because this node has written or restored it.
+   * Queues a record that the store has accepted. `isOrigin` is true when no other member has it, because this node has
+   * written or restored it.
    */
   add(slot: number, isOrigin: boolean): void {
     const { arrival } = this;
@@ -128,18 +132,20 @@ export class Spreader {
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // Nobody else in our zone has the record. If it is large, its origin could not serve the requests of all members.
+      // Nobody else in our zone has the record. Gossip it if it is large, because its origin alone could not serve the
+      // requests of all members.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
-      // Its writer may have reached nobody. But first wait for the copy that it may be about to send.
+      // The record's writer may have reached nobody, so gossip it. But wait first for the copy that the writer may be
+      // about to send.
       if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
       this.#addGossip(slot, false);
     }
   }
 
-  /** The record in this slot has come on the slices, so all members have it. */
+  /** Notes that the record in this slot has arrived through the slice leaders, so all members have it. */
   noteSent(slot: number): void {
     if (!this.isRepaired) return;
     this.#gossip.delete(slot);
@@ -153,8 +159,7 @@ export class Spreader {
     for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
     for (const zone of remoteZones.keys()) {
       if (this.#remoteZones.has(zone)) continue;
-      // Without a member that has the map, the zone could not get this node's own records when they were
-      // written.
+      // This zone had no member with the map when our own records were written, so send them now.
       const rumors = new RecordRumors(this.#store);
       for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);
@@ -204,14 +209,20 @@ export class Spreader {
     );
   }
 
-  /** No ring joins the zones. So one member of a writer's zone checks that the others have got its record. */
+  /**
+   * Plans a comparison with the other zones. The ring does not repair across zones. So one member of the writer's zone
+   * checks that the other zones have the record.
+   */
   #planComparison(writer: string): void {
     const { near, remoteZones } = this.#peers;
     if (this.#compareMs !== Number.POSITIVE_INFINITY || remoteZones.size === 0 || this.#peers.isRemote(writer)) return;
     if (this.isRepaired && isFirst(this.#store.node, near.names)) this.#compareMs = undefined;
   }
 
-  /** A writer's first record can overtake its announcement of maps, and then its zone is not known here. */
+  /**
+   * True when a record came from another zone. A writer's first record can overtake its announcement of maps, and then
+   * its zone is not known here.
+   */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (
       by === 'relay' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))

@@ -11,8 +11,8 @@ const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm a tombstone, in intervals. */
 const GRACE_INTERVALS = 40;
 /**
- * A failed member is awaited only while the tombstones are at most this share of `records`. Releases up to 0.3.0 count
- * them against that limit, and collect none without our sum.
+ * Collection waits for a failed member only while the tombstones are at most this share of the limit `records`.
+ * Releases up to 0.3.0 count tombstones against that limit, and collect none without our sum.
  */
 const AWAITED_SHARE = 0.1;
 /** How long the dormant tombstone of an expired value is kept, in intervals, unless `retentionMs` is less. */
@@ -23,11 +23,11 @@ export interface CertificateOptions {
    * How often nodes compare, ms. Use the same value on all nodes; different values cause additional rounds.
    */
   readonly intervalMs: number;
-  /** Younger tombstones are ignored, because they are still being sent, ms. */
+  /** Tombstones younger than this many ms are ignored, because they are still being spread. */
   readonly settleMs: number;
   /** Number of nodes that keep a collected tombstone. */
   readonly sites: number;
-  /** How long they keep it, ms. */
+  /** How long those nodes keep a collected tombstone, ms. */
   readonly retentionMs: number;
 }
 
@@ -48,8 +48,9 @@ interface Horizon {
  * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
  * node learns from the others that its old records have ended.
  *
- * A failed member may be behind a partition, so tombstones wait a while for it. Without them it learns only
- * that its own version of a key has ended, and may show a later deleted version until that is ended too.
+ * A failed member may be behind a partition, so tombstones wait a while for it. Without the tombstones, that member
+ * learns only that its own version of a key was deleted. It may then show a later version that was also deleted, until
+ * it learns of that deletion too.
  *
  * No tombstone waits longer than that grace period, for whatever reason. Sums may never match: while deleted keys are
  * constantly written again, with clocks far apart, or with an older release. The map stays bounded all the same.
@@ -76,13 +77,13 @@ export class TombstoneCollector {
     store.tombstones.isKeptHere = (key) => this.#isKeptHere(key);
   }
 
-  /** A peer has changed. `hadMap`: it shared the map before. */
+  /** Notes a change of a peer. `hadMap` is true when it shared the map before. */
   notePeer(nowMs: number, { name, isLive, hasLeft }: Peer, hadMap: boolean): void {
     if (isLive || hasLeft) this.#failedMs.delete(name);
     else if (hadMap) this.#failedMs.set(name, nowMs);
   }
 
-  /** Our time has jumped, so a young tombstone may look old. */
+  /** Call this when our time has jumped, because a young tombstone may then look old. */
   timeStepped(nowMs: number): void {
     this.#steppedMs = nowMs;
   }
@@ -98,7 +99,7 @@ export class TombstoneCollector {
     const graceMs = GRACE_INTERVALS * intervalMs;
     if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
     for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
-    // Without our sum no other member collects either.
+    // Publish nothing. Without our sum, no other member collects its tombstones either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
@@ -106,7 +107,8 @@ export class TombstoneCollector {
     this.#publish({ untilMs, sum });
     if (sum.count === 0) return;
     const missing: string[] = [];
-    // Calculate our sum for their time, because clocks may disagree about the present interval.
+    // Calculate our sum for the time that each member has published, because clocks may disagree about the present
+    // interval.
     const sums = new Map([[untilMs, sum]]);
     let commonMs = untilMs;
     for (const name of live) {
@@ -142,7 +144,7 @@ export class TombstoneCollector {
     if (known?.untilMs === horizon.untilMs && isSame(known.sum, horizon.sum)) return;
     this.#published = horizon;
     const { intervalMs } = this.#options;
-    // It expires by itself when nobody needs it any more.
+    // The published sum has a TTL, so it expires by itself when nobody needs it any more.
     this.#store.overwrite(keyOf(this.#store.node), encode(horizon), this.#store.wallMs + 4 * intervalMs);
   }
 
@@ -152,8 +154,8 @@ export class TombstoneCollector {
   }
 
   /**
-   * Rendezvous hashing (Thaler, Ravishankar 1998). Members that agree on who is alive also agree on who keeps
-   * a key.
+   * True when this node keeps the key's dormant tombstone, by rendezvous hashing (Thaler, Ravishankar 1998). Members
+   * that agree on who is alive also agree on who keeps a key.
    */
   #isKeptHere(key: Uint8Array): boolean {
     const { hash } = this.#store.table;

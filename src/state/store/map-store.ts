@@ -41,14 +41,14 @@ import { Tombstones } from './tombstones.ts';
 
 const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
 const NO_PAYLOAD = new Uint8Array(0);
-/** The value of a dormant tombstone that became active again. */
+/** The value that is written for a dormant tombstone that becomes active again. */
 const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD });
 /** Longest value of a horizon, and of a part or fold of a counter, whatever `valueBytes` is. */
 const BOOKKEEPING_BYTES = 64;
 
 /**
- * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the
- * cluster's time, `wallMs`. `nowMs` is a clock that never jumps, for pauses.
+ * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the cluster's
+ * time, `wallMs`. `nowMs` is a clock that never jumps, for timeouts and intervals.
  *
  * - The last writer wins: the later stamp of the hybrid logical clock, then the writer's name.
  * - A deleted record is a tombstone until every live member has seen it (TombstoneCollector decides). Then some
@@ -115,7 +115,7 @@ export class MapStore implements ReconcileStore {
     return this.#options.wallMs();
   }
 
-  /** A later stamp comes from a clock that is too far ahead. */
+  /** The latest acceptable timestamp. A later one comes from a clock that is too far ahead. */
   get limitMs(): number {
     return this.#limitMs(this.wallMs);
   }
@@ -149,7 +149,7 @@ export class MapStore implements ReconcileStore {
     this.remove(replaced);
   }
 
-  /** Writes a tombstone for each key, also where there is no value: an earlier one may be on its way. */
+  /** Writes a tombstone for each key, even one without a value, because an earlier write may still be on its way. */
   remove(keys: readonly Uint8Array[]): void {
     for (const key of keys) this.#write(key, this.table.find(key), KIND.tombstone, NO_PAYLOAD, 0);
     this.tombstones.bound();
@@ -162,7 +162,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a record again as ours, with this stamp or the next one. Its time to live moves with the stamp.
+   * Writes a record again as ours, with `stamp` or else the clock's next stamp. A given `stamp` also shifts the
+   * record's expiry time.
    */
   rewrite(slot: number, stamp?: Stamp): void {
     const { key, kind, timeMs, value } = copyEntry(this.read(slot));
@@ -256,7 +257,7 @@ export class MapStore implements ReconcileStore {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
-    // An older release has expired the value by a clock that is ahead of ours.
+    // A member of an older release has expired this value too early, because its clock is ahead of ours.
     if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
       return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {
@@ -268,7 +269,7 @@ export class MapStore implements ReconcileStore {
         this.#noteConflict(held, entry, key);
         return this.#cover(entry);
       }
-      // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
+      // The stored record (`held`) comes from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
       if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
@@ -300,9 +301,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Another member has a newer version of a record that only this node may write. It comes from a previous process of
-   * this node, or it is forged. So this node writes its own version again, or a deletion when it has none. Returns
-   * false when there is nothing to defend.
+   * Handles a newer version, from another member, of a record that only this node may write. That version comes from a
+   * previous process of this node, or it is forged. So this node writes its own version again, or a deletion when it
+   * has none. Returns false when there is nothing to defend.
    */
   #defend(entry: StateEntry, slot: number): boolean {
     const value = slot < 0 ? undefined : this.valueAt(slot);
@@ -326,7 +327,8 @@ export class MapStore implements ReconcileStore {
     }
     const limitMs = this.#limitMs(wallMs);
     if (!isAhead(entry, limitMs)) return true;
-    // If a value was ended too early, not its writer did that.
+    // Report a clock problem only for a stamp that is ahead. A value that expired too early is not the fault of its
+    // writer's clock.
     if (timeMs > limitMs) clockRefused?.(nodeOf(writer), timeMs - wallMs);
     return false;
   }
@@ -370,13 +372,13 @@ export class MapStore implements ReconcileStore {
     this.#sets.remove(slot, key, entry);
   }
 
-  /** Another member has seen the end of this write. */
+  /** Removes a write that another member knows to be deleted or expired. */
   discard(_nowMs: number, { key, writer, sequence }: WriteName): void {
     const slot = this.table.find(key);
     if (slot < 0) return;
     const held = this.read(slot);
     if (held.writer !== writer || held.sequence !== sequence) return;
-    // Nobody else can have seen the end of a record that only we may write.
+    // No other member can know of a deletion of a live record that only we may write, so we write it again.
     if (this.valueAt(slot) && this.#isOursAlone(parseKey(key) as RecordKey)) {
       this.#defend({ ...held, key: key.slice() }, slot);
       return;
@@ -418,14 +420,14 @@ export class MapStore implements ReconcileStore {
     this.tombstones.bound();
   }
 
-  /** Ends a value whose time is over, or brings it back when our clock was ahead. */
+  /** Expires a value whose TTL is over, or revives one that expired only because our clock was ahead. */
   #review(slot: number, wallMs: number): void {
     const entry = this.read(slot);
     const key = parseKey(entry.key) as RecordKey;
     const isEnd = hasEnded(entry, wallMs);
     if (isEnd !== this.#isValue(slot)) return;
     if (isEnd) this.stats.expired++;
-    // Otherwise there would be tombstones for tombstones for ever.
+    // A horizon leaves no tombstone. Otherwise collecting tombstones would create new ones for ever.
     if (key.space === SPACE.horizon) {
       this.#drop(slot);
       return;
@@ -462,7 +464,10 @@ export class MapStore implements ReconcileStore {
     return new Set(this.#ownerWriters().map(nodeOf));
   }
 
-  /** When the latest process of this node that has owned records opened the map, by its own clock; else 0. */
+  /**
+   * The latest generation under which `node` has owned records, which is when that process opened the map by its own
+   * clock. 0 if there is none.
+   */
   generationOfOwner(node: string): number {
     const writers = this.#ownerWriters().filter((writer) => nodeOf(writer) === node);
     return writers.reduce((latest, writer) => Math.max(latest, generationOf(writer) || 0), 0);
@@ -483,9 +488,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * An old version arrives for which there is a dormant tombstone. The tombstone becomes active again, with
-   * the time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step
-   * later, because the writer is now another one, and the writer decides between equal stamps.
+   * Reactivates a dormant tombstone when an old version of its key arrives. The tombstone is written again, with the
+   * time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step later, because
+   * its writer has changed, and the writer's name breaks ties between equal stamps.
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;
@@ -527,7 +532,7 @@ export class MapStore implements ReconcileStore {
     this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), false);
   }
 
-  /** Our own records from a snapshot belong to this process from now on. */
+  /** Makes our own records from a snapshot belong to this process. */
   adopt(): void {
     for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);
@@ -556,7 +561,7 @@ export class MapStore implements ReconcileStore {
     isLocal: boolean,
   ): void {
     if (!this.#isWatched || key.space === SPACE.horizon) return;
-    // A tombstone for a value that nobody here has seen is no change.
+    // Do not report a tombstone for a value that this replica has never had, because nothing changes for the program.
     if (type !== 'set' && previous === undefined) return;
     const payload = type === 'set' ? payloadOf(this.read(slot)) : undefined;
     this.#options.changed?.({ key, type, payload, previous, node: nodeOf(writer), isLocal });

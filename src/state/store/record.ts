@@ -70,7 +70,7 @@ export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Ui
   return concatBytes([Uint8Array.of(space, group.length & 255, group.length >>> 8), group, rest]);
 }
 
-/** Returns undefined when this is no valid key of a map. */
+/** Parses a record's key. Returns undefined when it is not a valid key of a map. */
 export function parseKey(key: Uint8Array): RecordKey | undefined {
   const space = key[0] as Space;
   if (space === SPACE.shared) return new RecordKey(key, 1);
@@ -79,7 +79,7 @@ export function parseKey(key: Uint8Array): RecordKey | undefined {
   return restAt > key.length ? undefined : new RecordKey(key, restAt);
 }
 
-/** The first key of a group, which names it. */
+/** The lowest key of a group, which identifies the group. */
 export function groupKey(space: Space, group: Uint8Array): RecordKey {
   const key = recordKey(space, group, EMPTY);
   return new RecordKey(key, key.length);
@@ -93,7 +93,7 @@ export function writerOf(node: string, generation: number, isOwn: boolean): stri
   return `${node}#${generation.toString(36)}${isOwn ? '!' : ''}`;
 }
 
-/** The last call of nodeOf(). Each rule that a record passes asks again. */
+/** Caches the last call of nodeOf(), because each rule that checks a record calls it again. */
 const last = { writer: '', node: '' };
 
 /** The node of a writer. */
@@ -110,7 +110,7 @@ export function generationOf(writer: string): number {
   return Number.parseInt(writer.slice(writer.lastIndexOf('#') + 1), 36);
 }
 
-/** The tag of a write, which is a dot. */
+/** Encodes the tag of a write, which is its dot (writer and sequence). */
 export function tagOf(writer: string, sequence: number): Uint8Array {
   return bytesOf(`${writer}@${sequence.toString(36)}`);
 }
@@ -207,7 +207,7 @@ function headNumber(value: Uint8Array, flag: number): number {
   if (flags === undefined || (flags & ~(FLAG.expires | FLAG.base)) !== 0) return -1;
   let found = 0;
   let at = 1;
-  // The expiry, then time and counter of the base.
+  // The head holds the expiry first, then the time and the counter of the base.
   const baseAt = flags & FLAG.expires ? 1 : 0;
   const wanted = (flags & flag) === 0 ? -1 : flag === FLAG.base ? baseAt : 0;
   for (let i = 0; i < baseAt + (flags & FLAG.base ? 2 : 0); i++) {

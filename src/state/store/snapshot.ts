@@ -74,10 +74,11 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
+  // Write the deletion history after the records, because a tombstone that was collected in the meantime is in neither
+  // of the other parts.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
-  // The first readers of this format do not know the frame, so it is left out when it has only its count.
+  // Early readers of this format do not know this frame, so it is omitted when it is empty.
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }
@@ -253,7 +254,7 @@ class Frames {
     return out;
   }
 
-  /** Reads the next frame, and returns whether this is its hash. */
+  /** Feeds the next frame into the hash chain, and returns whether `hash` is the correct hash for it. */
   isNext(frame: Uint8Array, hash: Uint8Array): boolean {
     this.feed(frame);
     const view = new DataView(hash.buffer, hash.byteOffset);

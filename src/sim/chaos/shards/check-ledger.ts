@@ -3,7 +3,7 @@ import type { LedgerEntry, ShardSetup } from './ledger.ts';
 /** A write that has run. */
 interface Write {
   readonly id: number;
-  /** The hosts that have it in an open shard. Without one, any host may have it in a closed copy. */
+  /** The hosts that have this write in an open shard. If there is none, any host may have it in a closed copy. */
   readonly holders: Set<string>;
   /** Why it may be missing. */
   excuse: 'killed' | 'reported' | undefined;
@@ -19,7 +19,10 @@ export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge 
   const outcomes = { acknowledged: new Set<string>(), refused: new Set<string>() };
   /** The host that gained each shard last. */
   const owners = new Map<number, string>();
-  /** The contents before the present faults, and what these faults have done. */
+  /**
+   * The shards' contents before the current faults began, and whether these faults have caused a split or ended a
+   * process.
+   */
   let earlier = new Set<string>();
   let since = { isSplit: false, hasEnded: false };
   for (const entry of ledger) {
