@@ -134,7 +134,7 @@ const lines = [
   '|---|--:|--:|--:|',
   ...rows,
   '',
-  `Messages per second, and CPU time per message of all processes and the broker; then the time of a message and its echo. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. During hearsay's ${sum('messages')} messages, ${sum('connections')} TCP connections were opened. ${methodLine('make pubsub')}`,
+  `Each cell has three figures. The first two are measured in bursts: messages per second, and the CPU time per message, summed over all processes and the broker. The third is the round-trip time of a single message that one subscriber sends back. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. During hearsay's ${sum('messages')} messages, ${sum('connections')} TCP connections were opened. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);

@@ -15,6 +15,8 @@ it.runIf(sweep(false, true))('the simulator takes every transition of the failur
 });
 
 it('an event that is impossible in a stage is refused, and so is any in a final stage', () => {
-  expect(() => RING_PROBE.transition('direct', 'veto')).toThrow('a ring probe in stage direct takes veto');
+  expect(() => RING_PROBE.transition('direct', 'indirect ack')).toThrow(
+    'a ring probe in stage direct takes indirect ack',
+  );
   expect(() => RING_PROBE.transition('suspect', 'ack')).toThrow('a ring probe in stage suspect takes ack');
 });
