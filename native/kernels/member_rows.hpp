@@ -11,6 +11,7 @@
 #include "layout.hpp"
 #include "prefetch.hpp"
 #include "prng.hpp"
+#include "state_hash.hpp"
 
 namespace hearsay::kernels {
 
@@ -311,6 +312,16 @@ class MemberRows {
 
   /// Signals a change to readers on other threads.
   void mark_changed() { word(layout::header::changeCount)++; }
+
+  /// Takes a row out of the digests before it changes, and puts it back afterwards.
+  void tally(const Row& row, uint32_t sign) {
+    if (row.status > layout::status::suspect) return;
+    const uint32_t state = state_hash(row.position, row.incarnation, row.ext);
+    word(layout::table::nameDigest) += sign * row.position;
+    word(layout::table::stateDigest) += sign * state;
+    word(layout::table::secondNameDigest) += sign * second_hash(row.position);
+    word(layout::table::secondStateDigest) += sign * second_hash(state);
+  }
 
  private:
   double number(uint32_t offset) const {

@@ -112,9 +112,9 @@ class MemberTable {
     const uint32_t slot = rows_.word(layout::table::selfSlot) - 1;
     if (!rows_.is_used(slot) || rows_.row(slot).ext == ext) return;
     const bool began = rows_.begin();
-    tally(rows_.row(slot), kMinus);
+    rows_.tally(rows_.row(slot), kMinus);
     rows_.row(slot).ext = ext;
-    tally(rows_.row(slot), kPlus);
+    rows_.tally(rows_.row(slot), kPlus);
     rows_.mark_changed();
     rows_.now_ms = now_ms;
     rows_.note(layout::change_kind::ext, slot, rows_.row(slot).status, layout::change_flag::self);
@@ -176,16 +176,6 @@ class MemberTable {
   static constexpr uint32_t kAhead = 16;
   static constexpr uint32_t kPlus = 1;
   static constexpr uint32_t kMinus = 0xffffffffu;
-
-  /// Takes a row out of the digests before it changes, and puts it back afterwards.
-  void tally(const Row& row, uint32_t sign) {
-    if (row.status > layout::status::suspect) return;
-    const uint32_t state = state_hash(row.position, row.incarnation, row.ext);
-    rows_.word(layout::table::nameDigest) += sign * row.position;
-    rows_.word(layout::table::stateDigest) += sign * state;
-    rows_.word(layout::table::secondNameDigest) += sign * second_hash(row.position);
-    rows_.word(layout::table::secondStateDigest) += sign * second_hash(state);
-  }
 
   /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a
   /// process with thousands of tables none of it is in the processor's cache. To wait for one piece after the
@@ -404,7 +394,7 @@ class MemberTable {
     if ((flags & change_flag::restarted) != 0) row.generation++;
     flags |= rows_.end_suspicion(slot);
     row.flags &= static_cast<uint8_t>(~row_flag::disputed);
-    tally(row, kMinus);
+    rows_.tally(row, kMinus);
     row.incarnation = incarnation;
     if (is_self) {
       row.flags |= row_flag::self;
@@ -417,7 +407,7 @@ class MemberTable {
       }
     }
     if (known_status != status::alive) rows_.set_status(slot, status::alive);
-    tally(row, kPlus);
+    rows_.tally(row, kPlus);
     rows_.list_change(change_kind::alive, slot, known_status, incarnation, index, flags | change_flag::rebroadcast);
     return need::none;
   }
@@ -507,11 +497,11 @@ class MemberTable {
       case Precedence::accept: {
         const bool is_suspect = claim == status::suspect;
         const uint32_t ended = is_suspect ? 0 : rows_.end_suspicion(slot);
-        tally(row, kMinus);
+        rows_.tally(row, kMinus);
         row.incarnation = incarnation;
         if (is_suspect) row.flags |= row_flag::suspicion;
         rows_.set_status(slot, claim);
-        tally(row, kPlus);
+        rows_.tally(row, kPlus);
         if (claim == status::dead) row.flags |= static_cast<uint8_t>(evidence & row_flag::evidence);
         rows_.list_change(is_suspect ? change_kind::suspect : change_kind::dead, slot, known_status, incarnation,
                           record, change_flag::rebroadcast | ended);
@@ -529,9 +519,9 @@ class MemberTable {
     uint32_t& own = rows_.word(layout::table::incarnation);
     own = refuting_incarnation(own, accused);
     Row& row = rows_.row(slot);
-    tally(row, kMinus);
+    rows_.tally(row, kMinus);
     row.incarnation = own;
-    tally(row, kPlus);
+    rows_.tally(row, kPlus);
     rows_.list_change(layout::change_kind::refute, slot, row.status, own, record, layout::change_flag::rebroadcast);
   }
 
@@ -545,9 +535,9 @@ class MemberTable {
     if ((changed & ext::stalled) != 0) flags |= change_flag::stallChanged;
     // Only the watchers of a member on the ring need its pause level.
     if ((ext & ext::fast) != 0 && changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
-    tally(row, kMinus);
+    rows_.tally(row, kMinus);
     row.ext = ext;
-    tally(row, kPlus);
+    rows_.tally(row, kPlus);
     rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, record, flags);
     return true;
   }

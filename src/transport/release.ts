@@ -1,11 +1,9 @@
-import { MessageChannel, type MessagePort } from 'node:worker_threads';
-
 /** The minimum size of a chunk that is released, bytes. For shorter chunks the call costs more than it saves. */
 const RELEASED_BYTES_MIN = 16 * 1024;
 
 const IS_NODE = !process.versions['bun'] && !process.versions['deno'];
 
-let closedPort: MessagePort | undefined;
+let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;
 
 /**
  * Frees the memory of a long chunk at once, and leaves it empty. Node allocates a buffer for each read, and V8 runs a
