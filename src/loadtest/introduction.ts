@@ -1,7 +1,7 @@
 import { abilitiesOf, flagsOf } from '../protocol/base/self.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { bytesOf } from '../util/bytes.ts';
-import { EXT, START_BIT } from '../wire/constants.ts';
+import { EXT } from '../wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../wire/messages.ts';
 import { addressOf, nameOf } from './addresses.ts';
 import { metaOfNode } from './zones.ts';
@@ -9,14 +9,19 @@ import { metaOfNode } from './zones.ts';
 /** Maximum number of bytes of one node state. */
 const STATE_BYTES = 192;
 
-/**
- * A push/pull message that lists all nodes of a load test as alive, each with this version, capability flags and set of
- * layers.
- */
+/** What all nodes of a load test announce alike. */
+interface CommonState {
+  readonly vsn: Uint8Array;
+  readonly ext: number;
+  readonly layers: number;
+  readonly startedMs: number;
+}
+
+/** A push/pull message that lists all nodes of a load test as alive, exactly as each would announce itself. */
 export function introduction(
   nodes: number,
   ports: readonly number[],
-  { vsn, ext, layers }: { readonly vsn: Uint8Array; readonly ext: number; readonly layers: number },
+  { vsn, ext, layers, startedMs }: CommonState,
   zones = 0,
 ): Uint8Array {
   const message = new Uint8Array(64 + nodes * STATE_BYTES);
@@ -31,6 +36,7 @@ export function introduction(
       meta: metaOfNode(index, zones) ?? null,
       name: bytesOf(nameOf(index)),
       port,
+      startedMs,
       state: 0,
       vsn,
     });
@@ -38,12 +44,12 @@ export function introduction(
   return message.subarray(0, at);
 }
 
-/** What the nodes of a load test announce. */
-export function stateOf(engine: GossipEngine): Parameters<typeof introduction>[2] {
+export function stateOf(engine: GossipEngine): CommonState {
   const { self, config } = engine;
   return {
     vsn: Uint8Array.from(self.vsn),
     ext: flagsOf(config) | (1 << EXT.sequenceShift),
-    layers: config.layers.reduce((bits, { kind }) => bits | (1 << kind.id), abilitiesOf(config) & ~START_BIT),
+    layers: config.layers.reduce((bits, { kind }) => bits | (1 << kind.id), abilitiesOf(config)),
+    startedMs: config.startedMs,
   };
 }

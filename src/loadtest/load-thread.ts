@@ -191,7 +191,7 @@ export class LoadThread {
       ...tuning,
       memberEvents: [],
       memberLog: { append() {}, appendAll() {}, copy: () => this.#readJournal(index, this.#now()) },
-      startedMs: Date.now(),
+      startedMs: seed === 0 ? this.#input.startedMs : Date.now(),
       nonces: NONCES,
       name: nameOf(index),
       address: addressOf(index, this.#ports),
@@ -345,6 +345,7 @@ export class LoadThread {
       broadcasts: isFull ? this.#broadcasts.counts : undefined,
       loopDelay: { p50: ms(this.#delay.percentile(50)), p99: ms(this.#delay.percentile(99)), max: ms(this.#delay.max) },
       lateness: this.#scheduler.lateness.summary,
+      recentLateMs: this.#scheduler.lateness.takeRecentMean(),
     };
   }
 

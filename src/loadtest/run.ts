@@ -320,10 +320,9 @@ class LoadFleet implements Stage {
    * next.
    */
   async #untilOnTime(): Promise<void> {
-    await this.#until(BACKLOG_MS_MAX, (samples) => {
-      this.#resetCounters();
-      return samples.every(({ lateness }) => lateness.mean <= LATE_MS_MAX);
-    });
+    await this.#until(BACKLOG_MS_MAX, (samples) => samples.every(({ recentLateMs }) => recentLateMs <= LATE_MS_MAX));
+    // Reset only once: it visits every node, which itself makes the timers late.
+    this.#resetCounters();
   }
 
   #resetCounters(): void {
@@ -352,6 +351,7 @@ class LoadFleet implements Stage {
     const key = this.#options.keys ? crypto.getRandomValues(new Uint8Array(32)) : undefined;
     const ports: number[] = [];
     const progress = progressMemory(threads);
+    const startedMs = Date.now();
     this.#waiting = threads;
     const bound = this.#ready();
     for (let index = 0; index < threads; index++) {
@@ -367,6 +367,7 @@ class LoadFleet implements Stage {
         udp,
         key,
         seed,
+        startedMs,
         rejoinIntervalMs,
         hasOneAddress,
         progress,

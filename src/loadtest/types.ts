@@ -20,6 +20,8 @@ export interface ThreadInput {
   /** Encrypts all traffic. */
   readonly key: Uint8Array | undefined;
   readonly seed: number;
+  /** The start time that all nodes announce until they restart, ms since 1970. */
+  readonly startedMs: number;
   /** How often a node tries to reach a failed member, as in a Cluster, ms. */
   readonly rejoinIntervalMs: number;
   /** Shared by all threads, for ThreadProgress. */
@@ -107,6 +109,8 @@ export interface Sample {
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
   /** How late the engines' timers fired, ms: mean and maximum. */
   readonly lateness: { readonly mean: number; readonly max: number };
+  /** Their mean lateness since the previous sample, ms. */
+  readonly recentLateMs: number;
 }
 
 export interface BroadcastCounts {

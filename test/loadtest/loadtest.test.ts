@@ -93,6 +93,27 @@ describe('a load test', () => {
     expect(problemOf(report)).toBeUndefined();
   });
 
+  it('nodes that were declared dead refute that, and then the cluster is idle again', async () => {
+    let latest = { packetsPerSecond: 0 };
+    const run: Scenario['run'] = async (stage) => {
+      stage.pause([7, 8, 9], 3000);
+      await stage.wait(4000);
+      await stage.untilViews(30_000);
+      // An idle node sends five packets a second. Endless refutations would make it more than twenty.
+      do await stage.wait(1000);
+      while (latest.packetsPerSecond > 200 * 7);
+    };
+    const report = await test({
+      nodes: 200,
+      threads: 1,
+      scenario: { ...scenarioOf('steady'), run },
+      progress: (moment) => {
+        latest = moment;
+      },
+    });
+    expect(report).toMatchObject({ seen: { min: 200, max: 200 }, areAllAgreed: true });
+  });
+
   it('a load test heals a partition', async () => {
     const partition = scenarioOf('partition');
     let isSplit = false;

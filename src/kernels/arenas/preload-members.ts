@@ -75,6 +75,9 @@ export function preloadMembersLike(source: EngineKernels, others: readonly Engin
     queue.invalidate(nameId);
     const slot = (slotOf[nameId] as number) - 1;
     if (slot < 0) throw new Error('hearsay: preloadMembersLike() takes tables whose members the source has');
+    // With another profile in its own row, a member would refute the echo of each of its announcements, for ever.
+    if (words[(slot * ROW.stride + ROW.profileId) >>> 2] !== profileId)
+      throw new Error('hearsay: preloadMembersLike() takes members that the source knows as they announce themselves');
     install({ table, names, rows, order, slotOf, digests }, slot);
     // The table already had one reference to its own row.
     addReferences(names, nameId, -1);

@@ -1,4 +1,5 @@
 import { STATUS } from '../../wire/constants.ts';
+import { COUNTED_MS } from '../base/recent-count.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
@@ -6,20 +7,18 @@ import type { Context } from '../table/context.ts';
 
 /** A catch-up resends at least the deaths that are younger than this, ms. */
 const RECENT_MS = 20_000;
-/** Deaths that are less than this far apart count as one mass failure, ms. */
-const GAP_MS = 2000;
 
 /**
  * Decides which deaths are recent. An overloaded cluster may need longer than RECENT_MS to detect a mass failure and to
  * declare a leader dead. That leader's slice would then learn of the first deaths only by a state exchange, and each
- * member would have to check them.
+ * member would have to check them. Deaths that are at most COUNTED_MS apart count as one mass failure.
  */
 export class RecentDeaths {
   #firstMs = LONG_AGO_MS;
   #lastMs = LONG_AGO_MS;
 
   note(nowMs: number): void {
-    if (nowMs - this.#lastMs > GAP_MS) this.#firstMs = nowMs;
+    if (nowMs - this.#lastMs > COUNTED_MS) this.#firstMs = nowMs;
     this.#lastMs = nowMs;
   }
 
@@ -28,7 +27,7 @@ export class RecentDeaths {
    * that is still going on.
    */
   sinceMs(nowMs: number): number {
-    return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > GAP_MS ? nowMs : this.#firstMs - GAP_MS);
+    return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > COUNTED_MS ? nowMs : this.#firstMs - COUNTED_MS);
   }
 }
 

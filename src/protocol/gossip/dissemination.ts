@@ -163,7 +163,7 @@ export class Dissemination {
    */
   #leaveToKernel(change: ChangeView, route: number): boolean {
     if (this.#needsBytes(route)) return false;
-    if (route === 0) this.#unqueue(this.#context.members.nameId(change.slot));
+    if (route === 0) this.#unqueueSlot(change.slot);
     else this.#mark(change);
     return true;
   }
@@ -173,6 +173,11 @@ export class Dissemination {
    */
   #unqueue(nameId: number): void {
     if (!this.#queue.isEmpty) this.#queue.drop(nameId);
+  }
+
+  /** Like #unqueue(). It reads the member's row only if something is queued, because that read is often a cache miss. */
+  #unqueueSlot(slot: number): void {
+    if (!this.#queue.isEmpty) this.#queue.drop(this.#context.members.nameId(slot));
   }
 
   #mark(change: ChangeView): void {
@@ -205,7 +210,7 @@ export class Dissemination {
     const { u8 } = kernels.queue;
     this.#forward?.pass(slot, u8, start, end);
     if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
-      this.#unqueue(members.nameId(slot));
+      this.#unqueueSlot(slot);
       return;
     }
     this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, this.#transmitsMade(slot));
