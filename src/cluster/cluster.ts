@@ -277,9 +277,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Sends bytes to a member's program, as a 'message' event. `to` is a member, its name, or an "ip:port".
    *
-   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes, less what names, label and
-   * encryption add. Above about 1,400 bytes it is fragmented, and one lost fragment loses it all. With `reliable` a
-   * stream carries up to 20 MiB: resolves when it is written, or rejects with ERR_STREAM_FAILED.
+   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes minus the overhead of names, label
+   * and encryption. Above about 1,400 bytes it is fragmented, and is lost if any fragment is. With `reliable`, a stream
+   * carries up to 20 MiB, and the call resolves once the data is written or rejects with ERR_STREAM_FAILED.
    *
    * With `keys`, messages between hearsay members are protected against replay. This does not protect messages to and
    * from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
@@ -326,8 +326,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Sends up to 16 MiB to all members. Each gets them once, as a 'message' event with `via: 'broadcast'`.
-   * Resolves when all members have answered, with the number of members that have the message.
+   * Sends up to 16 MiB to all members. Each gets them once, as a 'message' event with `via: 'broadcast'`. Once all
+   * members have answered, resolves with the number of members that have the message.
    */
   async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
     return await this.#broadcasts.send(data, options);
@@ -352,9 +352,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Estimated round trip between any two members, ms. Sends nothing: acks carry the coordinates it needs. undefined
-   * while this node has not probed both, or when one runs neither hearsay nor Serf. Members of another zone get the
-   * distance of their zone.
+   * Estimated round trip between any two members, ms. Sends nothing: it uses the coordinates that acks carry. Returns
+   * undefined until this node has probed both, or when one runs neither hearsay nor Serf. For a member of another zone,
+   * it uses the distance to that zone.
    */
   async rtt(a: Member | string, b: Member | string = this.name): Promise<number | undefined> {
     return roundTripOf(this, nameArgument(this, 'a', a), nameArgument(this, 'b', b));

@@ -22,10 +22,10 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly name?: string | undefined;
   /**
-   * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one.
-   * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine
-   * need that. When all seeds are on 127.0.0.1, the cluster is probably on this machine, so the default is
-   * "127.0.0.1:7946", unless a seed there has members on other machines. If another process has this port,
+   * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one. Default:
+   * port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine need that. When all
+   * seeds are on 127.0.0.1, the cluster is probably local to this machine, so the default is "127.0.0.1:7946". That
+   * exception does not apply if one of those seeds knows members on other machines. If another process has this port,
    * the next free one is used.
    */
   readonly bind?: string | { readonly host?: string | undefined; readonly port?: number | undefined } | undefined;
@@ -52,8 +52,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly joinTimeoutMs?: number | undefined;
   /**
-   * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's
-   * detection times and none of the ring's.
+   * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast'. The default is 'lan' instead
+   * when `tuning` sets SWIM's failure detection times but none of the heartbeat ring's.
    */
   readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */
@@ -138,8 +138,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly stallAfterMs?: number | undefined;
   /**
-   * How often to look for failed members and for seeds that are not members, ms; 0 = never. A seed that has just gone
-   * is tried each second. Default 30000 (Serf's reconnect interval).
+   * How often to try to reconnect to failed members and to seeds that are not members, ms; 0 = never. A seed that has
+   * only just stopped being a member is retried every second. Default 30000 (Serf's reconnect interval).
    */
   readonly rejoinIntervalMs?: number | undefined;
   /** Stops the cluster (without a leave) when it aborts. During start(), this rejects with ERR_ABORTED. */

@@ -43,8 +43,9 @@ export interface RuntimeCommands {
   /** Announces that these failed members have left. Returns how many of them had failed. */
   giveUp: { args: [names: readonly string[]]; answer: number };
   /**
-   * Answers when the runtime has processed all earlier commands and its event loop has moved on. A worker reads its
-   * message port until the port is empty, so with an immediate answer a burst of commands could starve its sockets.
+   * Answers once the runtime has processed all earlier commands and its event loop has run another iteration. A worker
+   * reads its message port until the port is empty. If the answer were immediate, the caller could keep the port full
+   * of commands, and the worker would never get to its sockets.
    */
   barrier: { args: []; answer: undefined };
   stats: { args: []; answer: ClusterStats };
@@ -78,8 +79,8 @@ export interface RuntimeSink<Event = GossipEvent> {
   /** Call `taken` when the program has received all these events. At most two batches are outstanding at a time. */
   events(events: readonly Event[], taken: () => void): void;
   /**
-   * A line for the log. A line with a `code` must reach somebody: without a logger it becomes a warning of
-   * the process.
+   * A line for the log. A line with a `code` must not be lost: if there is no logger, it is emitted as a process
+   * warning.
    */
   log(level: LogLevel, fields: object, message: string, code?: WarningCode): void;
   /**
@@ -125,8 +126,8 @@ export interface WireError {
 }
 
 /**
- * A message from the Cluster to the worker: a command, the receipt for a batch of events, or the application's reply to
- * the stall watch after it was reported as stalled.
+ * A message from the Cluster to the worker: a command, the receipt for a batch of events, or the notice that a stalled
+ * application is running again (stall-watch.ts).
  */
 export type ToWorker =
   /** One write to a link (link-records.ts). */
@@ -139,7 +140,7 @@ export type ToWorker =
 
 /** From the worker to the Cluster. */
 export type FromWorker =
-  /** A batch of events that consists of one run of changes. The number is the run's position in SharedRuns. */
+  /** A batch that holds only one run of member events (change-log.ts), sent as the run's position in SharedRuns. */
   | number
   /** One chunk of data that has arrived on a link (link-records.ts). */
   | Uint8Array

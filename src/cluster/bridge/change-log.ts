@@ -34,7 +34,7 @@ export class ChangeLog implements MemberLog {
   readonly #noted = new Int32Array(256);
   #notedCount = 0;
   #notedType: RowEventName = 'join';
-  /** The records [#runAt, #at) were polled from the engine, and are in no run yet. */
+  /** The engine has reported the records in [#runAt, #at), but takeRun() has not returned them yet. */
   #runAt = 0;
   #at = 0;
   #count = 0;

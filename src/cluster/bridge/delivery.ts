@@ -11,8 +11,8 @@ export interface BroadcastOptions extends TopicOptions {
   /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
   readonly ack?: boolean | undefined;
   /**
-   * `sender`: each member gets this node's messages with this option in the order in which they were sent.
-   * Default `none`: a message does not wait for an earlier one.
+   * With `sender`, this node's messages that use this option are delivered in FIFO order at each member. Default
+   * `none`: a message does not wait for an earlier one.
    */
   readonly order?: 'none' | 'sender' | undefined;
 }
@@ -49,8 +49,8 @@ export interface Delivery {
   /** Names of silent members, at most 16. */
   readonly silentNames: readonly string[];
   /**
-   * Zones that cannot be reached, if there are any. Their members are among the silent ones: nobody waited
-   * for them.
+   * Zones that cannot be reached, if there are any. The broadcast did not wait for their members, and counts those
+   * members as silent.
    */
   readonly lostZones?: readonly string[];
 }

@@ -34,8 +34,8 @@ export interface EventStats {
   /** Payload bytes of these events. */
   waitingBytes: number;
   /**
-   * Dropped 'message' events (also conflicts and probes). The program was so slow that 16,384 of them, or 64
-   * MiB, were waiting already.
+   * The number of dropped 'message', 'conflict' and 'probe' events. Such an event is dropped when the program is so
+   * slow that 16,384 of these events, or 64 MiB of payload, are already waiting.
    */
   messagesDropped: number;
   /**
@@ -52,10 +52,10 @@ interface Handed {
 }
 
 /**
- * Holds events until the program has taken earlier ones, so that it unpacks only a few per turn, however far behind it
- * is. The number of waiting events is limited, because the network decides how many arrive. Above the limit, the newest
- * messages are dropped and counted. Events about members are never dropped: when many wait, they are merged, so that
- * only a few per member remain.
+ * Holds events back until the program has taken the earlier ones. However far behind the program is, it then has to
+ * deserialize only a few events per turn of its event loop. The number of waiting events is limited, because the
+ * network decides how many arrive. Above the limit, the newest messages are dropped and counted. Events about members
+ * are never dropped: when many wait, they are merged, so that only a few per member remain.
  */
 export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };
@@ -64,7 +64,7 @@ export class EventOutbox implements ProgramQueue {
   readonly #waiting: RuntimeEvent[] = [];
   /** Holds the events that arrived while too many events about members were already waiting. */
   readonly #merged = new MergedEvents();
-  /** Waiting events that count against `messages`, and those that the program has not taken yet. */
+  /** The number of events that count against the limit `messages`, whether queued here or sent but not yet taken. */
   #droppable = 0;
   /**
    * The payloads of events that have already been counted against the limits, and will be pushed later in this turn.

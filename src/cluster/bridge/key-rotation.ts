@@ -21,8 +21,8 @@ export interface KeyRotation {
   /** True when every member has only the new key; with `force`, every member that could be reached. */
   readonly isComplete: boolean;
   /**
-   * Members that did not get the new key, also those that have failed and may come back. As long as there are
-   * any, all others keep the old key too, unless the change is forced.
+   * Members that did not get the new key, including failed members that may come back. While this list is not empty,
+   * the other members keep the old key as well, unless the change is forced.
    */
   readonly missing: readonly { readonly name: string; readonly why: string }[];
 }
@@ -103,11 +103,11 @@ export async function surveyKeys(port: KeyPort): Promise<KeySurvey> {
   return { keys, missing: change.result.missing.filter(({ why }) => why !== FAILED) };
 }
 
-/** The steps of one change of keys, and the members that have not followed. */
+/** Runs the steps of one key change, and records the members that have not completed them. */
 class Change {
   readonly #port: KeyPort;
   readonly #isForced: boolean;
-  /** Members that answer that they cannot follow, and those that are unreachable, each with the reason. */
+  /** The members that refused a step, and below it those that are unreachable. Both map the name to the reason. */
   readonly refusing = new Map<string, string>();
   readonly #unreachable = new Map<string, string>();
 
@@ -127,7 +127,7 @@ class Change {
 
   /**
    * Returns the key fingerprints of each member, the primary first. Also collects the failed members that the others
-   * remember, because this node may have started after a partition began.
+   * remember: if this node started during a partition, it has never seen the members on the other side.
    */
   async list(): Promise<Map<string, readonly string[]>> {
     const answers = await this.ask(Uint8Array.of(KEY_STEP.list, 1));
@@ -157,7 +157,10 @@ class Change {
     return done;
   }
 
-  /** A paused or partitioned member comes back with the keys that it had, and would then be cut off. */
+  /**
+   * Records failed members as unreachable, so that they block the change. A paused or partitioned member comes back
+   * with its old keys, and would be cut off if the others had removed those keys.
+   */
   #noteFailed(names: readonly string[]): void {
     const present = new Set(this.#port.members());
     for (const name of names) if (!present.has(name)) this.#unreachable.set(name, FAILED);

@@ -9,7 +9,10 @@ const HEAD_BYTES = 8;
 /** Above this size, the extra copy costs more than cloning the objects, bytes. */
 const DATA_BYTES_MAX = 2048;
 
-/** undefined unless the turn is one short write without a receipt, or one short arrival. */
+/**
+ * Packs a turn that consists of one short write without a receipt, or of one short chunk of received data. Returns
+ * undefined for any other turn.
+ */
 export function packRecord(turn: readonly (LinkCommand | LinkEvent)[]): Uint8Array | undefined {
   const only = turn.length === 1 ? turn[0] : undefined;
   const isPlain = only?.kind === 'data' || (only?.kind === 'write' && !only.wantsReceipt);

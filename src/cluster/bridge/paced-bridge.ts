@@ -49,8 +49,8 @@ interface Lane {
 }
 
 /**
- * Applies backpressure to the messages of a program. A burst of calls would occupy the engine's thread until
- * its members suspect it, so the calls wait here and reach the engine a few at a time.
+ * Applies backpressure to the messages of a program. A burst of calls would keep the engine's thread busy for so long
+ * that other members would suspect this node. So the calls wait here and reach the engine a few at a time.
  */
 export class PacedBridge implements Bridge {
   readonly #bridge: Bridge;

@@ -13,8 +13,9 @@ export const RECEIPTS_BYTES = 8;
 const PROMPT_FROM_BYTES = 16_384;
 
 /**
- * Notifies the engine's thread that the program has taken batches of events. The program counts them in shared memory.
- * It also sends a message only when the engine waits for that, because waking a thread costs more than several events.
+ * Notifies the engine's thread that the program has taken batches of events. The program counts the batches in shared
+ * memory. It posts a message as well only when the engine is waiting for a receipt, because waking a thread costs more
+ * than delivering several events.
  */
 export class Receipts {
   readonly #shared: Int32Array;
@@ -42,7 +43,7 @@ export class Receipts {
         untaken.shift()?.taken();
       }
       Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
-      // The program may have taken a batch before it could see that the engine waits.
+      // Check again: if the program took a batch just before the flag was set, it sends no message to wake us.
     } while (this.#hasUncollected);
   }
 

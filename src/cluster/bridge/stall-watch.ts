@@ -7,8 +7,8 @@ const OVERDUE = 1;
 export const STALL_WATCH_BYTES = 8;
 
 /**
- * Finds out from the engine's thread whether the application's thread is blocked. It asks, and the other
- * thread answers from its event loop.
+ * Runs on the engine's thread and detects whether the application's thread is blocked. It pings that thread, which can
+ * answer only while its event loop is running.
  */
 export class StallWatch {
   readonly #shared: Int32Array;
@@ -75,7 +75,10 @@ export class StallWatch {
   }
 }
 
-/** Answers from the application's thread. Returns true when the engine's thread must be notified that it runs again. */
+/**
+ * Answers a ping, on the application's thread. Returns true when the answer was overdue, in which case the caller must
+ * tell the engine's thread that the application is running again.
+ */
 export function answerStallWatch(shared: Int32Array): boolean {
   Atomics.add(shared, ANSWERS, 1);
   return Atomics.exchange(shared, OVERDUE, 0) === 1;

@@ -26,7 +26,10 @@ export interface ClusterStats {
    * this node. The higher it is, the longer this node waits before it suspects others.
    */
   readonly health: number;
-  /** How much later the others would declare this node dead, because its process was paused lately, ms. */
+  /**
+   * The extra time that other members allow before they declare this node dead, ms. It is granted because this process
+   * was paused recently.
+   */
   readonly pauseAllowanceMs: number;
   /**
    * Messages that wait to be gossiped, for the first time or again: membership updates, and broadcasts of

@@ -22,9 +22,7 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
   }));
 }
 
-/**
- * The epoch counts as unchanged if it has moved by less than this, because that is jitter between the two clocks, ms.
- */
+/** A change of the epoch below this value is treated as jitter between the wall clock and the engine's clock, ms. */
 const EPOCH_JITTER_MS = 1000;
 
 /**

@@ -5,8 +5,8 @@ import type { Clock } from '../../util/clock.ts';
 const noRequest = new AsyncResource('hearsay');
 
 /**
- * Runs `step` outside the caller's async context. One timer or turn of ours does work for many requests, so what it
- * calls must not see the AsyncLocalStorage of the request that happened to schedule it.
+ * Runs `step` outside the caller's async context. One of our timers or turns does work for many of the application's
+ * requests. Its callbacks must therefore not see the AsyncLocalStorage of the one request that happened to schedule it.
  */
 export function outsideRequests<T>(step: () => T): T {
   // Use a new resource, because a listener may call enterWith() on the resource in which it runs.

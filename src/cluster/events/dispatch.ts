@@ -14,8 +14,8 @@ import { type Logger, silentLogger } from './logger.ts';
 import { memberAt } from './member-at-event.ts';
 
 /**
- * If this node is notified several times that it was declared dead, the notices within this time of the first count as
- * one absence, ms.
+ * Several members may notify this node that they had declared it dead. Notices within this time of the first one cause
+ * only one 'rejoined' event, ms.
  */
 const SAME_ABSENCE_MS = 2000;
 

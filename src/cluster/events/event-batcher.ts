@@ -66,8 +66,8 @@ export class EventBatcher<T> {
   }
 
   /**
-   * Delivers one event. It is a separate callback for a built-in array loop, so that during a join V8 has to optimise
-   * only this function and not all of #turn().
+   * Delivers one event, and returns false when the turn's time is used up. This is a separate callback for
+   * Array.every(), so that during a join V8 has to optimise only this function and not all of #turn().
    */
   readonly #deliverInTime = (event: T): boolean => {
     this.#at++;

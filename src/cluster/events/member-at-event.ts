@@ -5,8 +5,9 @@ import { MemberRow } from '../members/member-row.ts';
 const STATUS_AT = { alive: STATUS.alive, suspect: STATUS.suspect, dead: STATUS.dead, leave: STATUS.left } as const;
 
 /**
- * Returns the member as it was at the time of an event. The table merges a whole batch before it reports, so the row of
- * an event may already show a later change of the same member, which has an event of its own.
+ * Returns the member as it was at the time of an event. The member table merges a whole batch of updates before it
+ * reports their events. So an event's row may already show a later change of the same member; that change is reported
+ * by a later event.
  */
 export function memberAt(type: MemberEventName, row: MemberInfo): MemberInfo {
   const living = row.status === STATUS.suspect ? STATUS.suspect : STATUS.alive;

@@ -185,9 +185,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Returns the latest suspicion of `suspect` as `member` saw it. If the report's only step is `failed`, `member` only
-   * heard of the failure, so ask the member in that step's `by` next. Resolves with undefined when the member remembers
-   * none or does not answer.
+   * Returns the latest suspicion of `suspect` as `member` saw it. If the report's only step is `failed`, then `member`
+   * learned of the failure from another member. The step's `by` names that member, so ask it next. Resolves with
+   * undefined when the member remembers none or does not answer.
    */
   async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
     const name = targetArgument('suspect', suspect);
@@ -220,9 +220,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Makes a member hand its shards and singletons over, and take none until it restarts. Resolves at once, with their
-   * number. Rejects as drain() does, and with ERR_ARGUMENT_INVALID if the member is the last host of a set of shards or
-   * of a singleton.
+   * Makes a member hand over its shards and singletons, and accept no new ones until it restarts. Resolves with the
+   * number that will move, without waiting for the handover. Rejects as drain() does, and with ERR_ARGUMENT_INVALID if
+   * the member is the last host of a set of shards or of a singleton.
    */
   async drainShards(member: Member | string): Promise<number> {
     return this.#drain(targetArgument('member', member), { what: 'drainShards' });
@@ -260,8 +260,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Estimated round trips from this node, by name, in ms. It has them for members that it has probed, or that
-   * answered reachability(). Sends nothing.
+   * Returns the estimated round trips from this node, by name, in ms. There are estimates for the members that this
+   * node has probed or that answered reachability(). Sends nothing.
    */
   async roundTrips(): Promise<ReadonlyMap<string, number>> {
     return new Map(pairsOf(await callLayer(this.#layers, 'coordinates', 'distances')));

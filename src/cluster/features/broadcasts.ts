@@ -27,10 +27,10 @@ interface Batch {
 }
 
 /**
- * The broadcasts of a program, on its thread. They are collected, and go to the engine as batches: when one is full,
- * when the options change, and when the turn of the event loop ends. The first broadcast of a turn is sent at once,
- * because the program may block next. The exception is when the previous turn with broadcasts had a burst of them: then
- * the first one is batched too.
+ * Collects a program's broadcasts on the program's thread, and passes them to the engine in batches. A batch is flushed
+ * when it is full, when the options change, and when the turn of the event loop ends. The first broadcast of a turn is
+ * normally sent at once, because the program may block its thread right afterwards. It is batched only if the last turn
+ * that had broadcasts had more than one.
  */
 export class Broadcasts {
   readonly #clock: Clock;

@@ -127,7 +127,11 @@ export class ClusterShards {
     return drains.length > 0 ? this.#clock.during(Promise.all(drains)) : undefined;
   }
 
-  /** Starts a drain that an operator has requested. The process keeps running, so the drain has no deadline. */
+  /**
+   * Starts a drain that an operator has requested. The process keeps running, so the drain has no deadline. Returns the
+   * number of shards that will move. If this member is the last host of a set of shards, it drains nothing and returns
+   * the name of that set.
+   */
   startDrain(): number | string {
     const last = this.#openGroups.find(({ host }) => host?.isLast);
     if (last) return last.context.name;

@@ -25,11 +25,10 @@ export class ClusterKeys {
   }
 
   /**
-   * Gives all members this key and removes their other keys. Change the key in the settings with which
-   * members start, too. Members that cannot follow are in `missing`: those that do not answer or have
-   * failed within a day, and those that run memberlist or Serf. Then all members keep the old key too, and
-   * another call, on any member, continues from there. Rejects with ERR_ENCRYPTION_OFF when this node sends
-   * or accepts plain messages.
+   * Gives all members this key and removes their other keys. Change the key in the settings with which members start,
+   * too. `missing` lists the members that could not take the key: those that do not answer, have failed within the last
+   * day, or run memberlist or Serf. If there are any, all members keep the old key as well. Call rotate() again, on any
+   * member, to resume the rotation. Rejects with ERR_ENCRYPTION_OFF when this node sends or accepts plain messages.
    */
   async rotate(next: Uint8Array | string, options: KeyChangeOptions = {}): Promise<KeyRotation> {
     return this.#call('rotateKeys', keyArgument(next), isForced(options));
@@ -55,8 +54,8 @@ export class ClusterKeys {
   }
 
   /**
-   * Makes this node accept another key. These are the steps of rotate() by hand: add() on all members, then
-   * use() on all, then remove() on all.
+   * Makes this node accept another key. To rotate keys manually, call add() on all members, then use() on all, then
+   * remove() on all.
    */
   async add(key: Uint8Array | string): Promise<void> {
     await this.#call('addKey', keyArgument(key));
@@ -84,9 +83,9 @@ export class ClusterKeys {
   }
 
   /**
-   * Sets a function that stores this node's keys for its next start. It gets them, the primary first, after
-   * each change. The change counts as done at this node when the function has resolved; when it throws,
-   * rotate() stops and names this node. undefined: store nothing.
+   * Sets a function that stores this node's keys for its next start. After each change, the function receives the keys,
+   * the primary first. The change counts as done at this node once the function has resolved. If it throws, rotate()
+   * stops and reports this node. Pass undefined to store nothing.
    */
   async onChange(save: ((keys: readonly Uint8Array[]) => void | Promise<void>) | undefined): Promise<void> {
     const handler = functionArgument('save', save);

@@ -11,8 +11,8 @@ export const LEAF_SERVICES_MAX = 16;
 /** Maximum number of services of all leaves together. It leaves room for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /**
- * The service names that a leaf may use. Only the agent may announce other names, for programs that were written for
- * Consul.
+ * The service names that a leaf may use. Other names can be announced only through hearsay's agent, which allows them
+ * for programs written for Consul.
  */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 
@@ -50,7 +50,8 @@ export class LeafServices {
         throw refused(
           `the core member announces ${ALL_LEAVES_SERVICES_MAX} services of leaves already; use more members`,
         );
-      // The leaf may have attached again before we hear that its previous session has ended.
+      // Close any registration left from the leaf's previous session: the leaf may have attached again before we hear
+      // that this session has ended.
       void registry.own.find((other) => other.key === key)?.close();
       own.set(key, registry.announce(announcement, said));
     }

@@ -35,8 +35,9 @@ const VERIFY_MS = 5000;
 
 export interface RestoreResult extends RestoredSnapshot {
   /**
-   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when that cannot be known:
-   * no member that knows the deletions since then has answered, so deleted keys may be back.
+   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when this could not be
+   * verified, because none of the members that answered knows all deletions since the snapshot. Deleted keys may then
+   * have reappeared.
    */
   readonly isVerified: boolean;
 }
@@ -204,10 +205,10 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write. It is
-   * called on every node where both values meet, and 'conflict' is emitted too. The last writer has won. If the handler
-   * returns a value, the node whose write lost replaces both values with it. If that node is gone, the result is
-   * ignored.
+   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write. The
+   * handler is called on every node that sees both values, and 'conflict' is emitted there too. By then the last writer
+   * has won. The handler's return value is used only on the node whose write lost: that node writes it in place of both
+   * values. If that node is gone, the last writer's value stays.
    */
   onConflict(handler: ConflictHandler | undefined): void {
     this.#handler = handler;
@@ -273,12 +274,12 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Resolves when this node's copy is up to date after a start: it was compared with three other members
-   * since the map was opened, or with all that share it when there are fewer. Resolves with their number.
-   * When this node is alone, this is 0, at once; use `requireJoin` when it must not be alone. Members that do
-   * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, with
-   * ERR_MAP_CLOSED when the map is closed in the meantime, and with ERR_MAP_INCOMPLETE when the last complete copy was
-   * lost in the middle of its transfer.
+   * Resolves when this node's replica is up to date after a start. That is the case once it has been compared with
+   * three other members, or with all members that share the map if there are fewer. The result is the number of members
+   * compared. A node that is alone resolves with 0 at once; use `requireJoin` to rule that out. Members that do not
+   * answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, with ERR_MAP_CLOSED
+   * when the map is closed in the meantime, and with ERR_MAP_INCOMPLETE when the last complete copy was lost in the
+   * middle of its transfer.
    */
   synced(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<number> {
     const { signal } = readOptions('map.synced()', options, { signal: AS_IS });

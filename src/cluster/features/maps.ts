@@ -84,8 +84,8 @@ export class ClusterMaps {
   }
 
   /**
-   * Called when a join has ended. The join's events may still be on their way, and synced() must not conclude meanwhile
-   * that this node is alone.
+   * Reads the member list directly when a join has ended. The join's events may not have been delivered yet, and until
+   * then synced() would wrongly conclude that this node is alone.
    */
   onJoined(): void {
     this.#driver.readMembers();
@@ -96,8 +96,9 @@ export class ClusterMaps {
   }
 
   /**
-   * Calls `leave` when other members have the maps. A handover without progress gets up to half of the timeout, and
-   * `leave` the rest. A transfer that makes progress may take longer.
+   * Hands the maps over to other members, then calls `leave` with the remaining time. A handover that makes no progress
+   * is abandoned after at most half of the timeout. One that makes progress may take longer, and `leave` still gets at
+   * least half of the timeout.
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     const beganMs = this.#clock.now();

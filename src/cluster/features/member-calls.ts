@@ -71,7 +71,7 @@ export class MemberCalls {
         .catch(() => undefined);
   }
 
-  /** False when a link to this name is not worth a try. */
+  /** True when a link may be opened: this node is running, and the name belongs to a living hearsay member. */
   mayReach(name: string): boolean {
     const member = this.#isStopped ? undefined : this.#port.member(name);
     return member?.extended === true && (member.status === 'alive' || member.status === 'suspect');

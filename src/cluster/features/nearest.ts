@@ -20,7 +20,7 @@ export interface NearestOptions {
 /** Chooses the nearest of some members, as far as their distances are known. */
 type Choose = (members: readonly Member[], distances: Distances) => Member[];
 
-/** Names of members with the round trip from here, ms. */
+/** Pairs the name of each member with its round trip from this node, in ms. */
 export function pairsOf({ names, rttMs }: Distances): [string, number][] {
   return names.map((name, i) => [name, rttMs[i] as number]);
 }

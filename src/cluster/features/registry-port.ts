@@ -16,8 +16,9 @@ import type { Requests } from './requests.ts';
 /** Name of the map that contains the registry's data. */
 export const SERVICES_MAP = 'hearsay.services';
 /**
- * The options of the registry's map. Its records are small, and changes must reach everybody within a second. The map
- * keeps a lost member's records for longer than the registry may still use them after a mass loss.
+ * The options of the registry's map. Its records are small, and changes must reach everybody within a second. When many
+ * members fail at once, the registry keeps using their records for a while, so `ownerTtlMs` must be longer than that
+ * period.
  */
 const OPTIONS: MapOptions = {
   gossipIntervalMs: 100,

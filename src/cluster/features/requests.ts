@@ -210,15 +210,15 @@ export class Requests {
     const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
     const handler = frame && this.#handlers.get(frame.topic);
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
-    // Limit the open requests here too. The engine's own limit does not suffice, because it forgets requests that
-    // nobody waits for any more, while this object would keep them all if the handler never answers.
+    // Limit the open requests here too. The engine has its own limit, but stops counting a request once the asker has
+    // given up. If the handler never answers, such requests would pile up here without bound.
     if (this.#open >= REQUESTS_UNANSWERED_MAX)
       return failed(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
     this.#open++;
     try {
       const result = handler({ from, data: frame.data });
-      // Do not await a result that is already bytes, so that it is copied before the next request can reuse the
-      // handler's buffer.
+      // If the result is already bytes, copy it without awaiting it. During an await, the handler could run for the
+      // next request and overwrite its buffer.
       const given = isUint8Array(result) ? result : await result;
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);
@@ -234,7 +234,10 @@ export class Requests {
   }
 }
 
-/** True for the notice of another member that it had declared this one dead. The engine has answered it. */
+/**
+ * True when the request is another member's notice that it had declared this node dead. The engine has already replied
+ * to such a notice.
+ */
 export function isDeathNotice({ body }: RequestEvent): boolean {
   return body[0] === REQUEST_KIND.declaredDead;
 }

@@ -5,8 +5,8 @@ import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
 /**
- * The number of agents to which we send one of our own intents in a round, and the number to which we relay another
- * member's intent. They gossip it further.
+ * The fanout of intents. Our own intent goes to NOTIFIED_MAX agents per round, and another member's intent is relayed
+ * to RELAYED agents. Those agents gossip it further.
  */
 const NOTIFIED_MAX = 32;
 const RELAYED = 3;
@@ -99,9 +99,9 @@ export class SerfPool {
   }
 
   /**
-   * Finds out whether the pool has refused this node. An agent answers a join before it decides on it, so a refusal
-   * shows only in its later push/pull states. Resolves with false when such a state lists this node, or when no agent
-   * answers.
+   * Finds out whether the pool has refused this node. An agent replies to a join before it decides whether to admit the
+   * node, so a refusal is visible only in the agent's later push/pull states. Resolves with false when such a state
+   * lists this node, or when no agent answers.
    */
   isRefused(): Promise<boolean> {
     this.#asking ??= this.#ask().finally(() => {
@@ -141,8 +141,8 @@ export class SerfPool {
     const states = this.#states;
     for (const pauseMs of ASK_PAUSES_MS) {
       const [agent] = this.#sample(1);
-      // Require both: Serf's state also lists an earlier process of our name, whereas memberlist's list has our
-      // address.
+      // Require both `#isListed` and `isSeen`. Serf's state has only names, so its entry may be that of an earlier
+      // process with our name. memberlist's list also has the address, which tells the two apart.
       if (agent === undefined || this.#isStopped || (this.#isListed && engine.isSeen)) return false;
       turn((nowMs) => engine.exchange(nowMs, agent));
       await this.#pause(pauseMs);

@@ -61,10 +61,10 @@ abstract class Owned {
   }
 
   /**
-   * Resolves when all hosts agree on the list of hosts, and each shard is open only on the host that should own it. Use
-   * ready() as a readiness check instead: this waits for the quorum, so it would block a deploy that starts hosts one
-   * by one. Rejects with ERR_ABORTED or ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID on a host whose `count` or
-   * `store` differs from that of the oldest host.
+   * Resolves when all hosts agree on the list of hosts, and each shard is open only on the host that should own it. Do
+   * not use it as a readiness check: it waits for the quorum, so it would block a deploy that starts hosts one by one.
+   * Use ready() for that. Rejects with ERR_ABORTED or ERR_CLUSTER_STOPPED, and with ERR_CONFIG_INVALID on a host whose
+   * `count` or `store` differs from that of the oldest host.
    */
   settled(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('settled', options);

@@ -61,7 +61,7 @@ export function withTags(members: readonly Member[], tag?: unknown): readonly Me
   return members.filter(({ tags }) => wanted.every(([name, value]) => tags[name] === value));
 }
 
-/** What is known about one list of members. Each part is made when it is first needed. */
+/** Cached values that are derived from one member list. Each is computed when it is first needed. */
 interface Census {
   readonly living: readonly Member[];
   /** The cached results of oldestOf(), keyed by its options. */
@@ -73,9 +73,9 @@ interface Census {
 const ANSWERS_MAX = 100;
 
 /**
- * The census of each member list that members() has returned. It is derived from the list and not updated by events,
- * because events arrive later than the list changes. Until they do, a member that has just joined would consider itself
- * the oldest.
+ * The census of each member list that members() has returned. It is derived from the list rather than updated by
+ * events, because events arrive some time after the list has changed. In that gap, a node that has just joined would
+ * know no other member and consider itself the oldest.
  */
 const censuses = new WeakMap<readonly Member[], Census>();
 /** Caches each member's zone tags. This is safe because a Member stays the same object until the member changes. */
@@ -128,7 +128,10 @@ export function metaArgument(meta: unknown, self: Member): Uint8Array {
   throw new HearsayError('ERR_ARGUMENT_INVALID', 'meta: this node has a zone, which is a tag; use setTags()');
 }
 
-/** Adds the zone of this node to new tags, which may contain another zone. Throws ERR_ARGUMENT_INVALID. */
+/**
+ * Adds this node's zone tags to its new tags. If the new tags name a zone, that zone replaces the current one. Throws
+ * ERR_ARGUMENT_INVALID.
+ */
 export function keepZone(tags: Tags, self: Member): Tags {
   const own = zoneOf(self.meta);
   if (own === undefined || !isRecord(tags)) return tags;

@@ -47,7 +47,10 @@ export function loggerProblems(logger: unknown): string[] {
   return [`logger: expected ${expected}, got one without ${missingMethods(logger, methods).join(', ')}`];
 }
 
-/** The problems of a list of seeds. `isAllowed` admits seeds that are no addresses, or throws their problem. */
+/**
+ * Returns the problems of a list of seeds. `isAllowed` can accept a seed that is not an address by returning true. If
+ * it throws, the error's message is reported as that seed's problem.
+ */
 export function seedProblems(seeds: unknown, isAllowed = (_seed: string) => false): string[] {
   if (!Array.isArray(seeds)) return [invalidValue('seeds', seeds, 'an array of "host:port"')];
   return seeds.flatMap((seed: unknown, i) => {
@@ -55,7 +58,7 @@ export function seedProblems(seeds: unknown, isAllowed = (_seed: string) => fals
     if (typeof seed !== 'string') return [invalidValue(field, seed, '"host:port"')];
     try {
       if (isAllowed(seed)) return [];
-      // An address may come from a request, and must not be able to run a command.
+      // Refuse seed sources such as `exec=`: the address may be untrusted input, which must not run a command.
       if (isSource(seed)) return [invalidValue(field, seed, '"host:port" (a prefix works only in the option `seeds`)')];
       if (parseHostPort(seed, 1, field).port === 0) return [invalidValue(field, seed, 'a port from 1 to 65535')];
     } catch (error) {

@@ -386,7 +386,7 @@ class OptionReader {
    * names.
    */
   #askTheEngine(settings: RuntimeSettings): void {
-    // Replace everything that the engine should not check here, or that was checked above, by valid values.
+    // Substitute valid values for the fields that were checked above or that the engine should not check here.
     const sound = {
       ...settings,
       name: 'sound',

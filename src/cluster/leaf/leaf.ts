@@ -171,10 +171,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return this.#engine.cores.map(formatAddress);
   }
 
-  /**
-   * Names of other leaves with which this one shares broadcasts, while no core member can be reached. At most
-   * six.
-   */
+  /** Names of up to six other leaves. This leaf exchanges broadcasts with them while no core member can be reached. */
   get neighbours(): readonly string[] {
     return this.#engine.neighbours;
   }

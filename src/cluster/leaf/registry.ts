@@ -30,8 +30,8 @@ export class LeafRegistry {
   }
 
   /**
-   * Announces an instance of a service that this process runs. The core members do it, for as long as the
-   * leaf is attached to them. Rejects with ERR_ARGUMENT_INVALID, which names the field.
+   * Announces an instance of a service that this process runs. The leaf's core members publish the instance for as long
+   * as the leaf is attached to them. Rejects with ERR_ARGUMENT_INVALID, which names the field.
    */
   register(service: LeafService): Promise<LeafRegistration> {
     const forms = { name: AS_IS, host: AS_IS, port: NUMBER, tags: LIST, meta: AS_IS, weight: NUMBER };

@@ -8,7 +8,10 @@ import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/con
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
-/** The first byte of a byte order mark, which matters because Buffer keeps such a mark while textOf() removes it. */
+/**
+ * The first byte of a byte order mark. Buffer keeps such a mark and textOf() removes it, so a name that starts with
+ * this byte is decoded by textOf() to give the same string as elsewhere.
+ */
 const BOM_BYTE = 0xef;
 
 /** The most recently decoded version bytes. Most members of a cluster have the same ones, so they share one array. */

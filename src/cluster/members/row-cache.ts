@@ -19,10 +19,12 @@ export class RowCache {
   #movedWords = 0;
   /** The table's change count when all rows were last known to be current. */
   #currentAt = 0;
-  /** Number of new row states taken since `#currentAt`. The table has counted at least one change for each of them. */
+  /**
+   * The number of row changes stored since `#currentAt`. Each one has raised the table's change count by at least 1.
+   */
   #states = 0;
 
-  /** True when each change up to this count has been taken, so that no row needs to be compared. */
+  /** True when the cache has stored every change up to `changeCount`, so no row needs to be compared with the table. */
   isCurrentAt(changeCount: number): boolean {
     return ((this.#currentAt + this.#states) | 0) === changeCount;
   }
@@ -58,7 +60,7 @@ export class RowCache {
         this.#states++;
       }
       const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
-      // With push(), V8 would discard the optimised loop at the next empty array.
+      // Append by index: with push(), V8 would deoptimise this loop the next time that `events` starts out empty.
       if (events !== undefined) events[events.length] = { type, member: row };
     }
   }

@@ -14,8 +14,8 @@ import { arenasOf, type SharedArenas } from './shared-arenas.ts';
  */
 const ATTEMPTS_MAX = 100_000;
 /**
- * A reader also uses its previous snapshot after it has had to discard this many rows, because the engine changed the
- * table meanwhile. That takes about 5 ms.
+ * A reader discards the rows that it has read if the engine changed the table meanwhile. After discarding this many
+ * rows, which takes about 5 ms, it also falls back to its previous snapshot.
  */
 const WASTED_ROWS_MAX = 300_000;
 /** How often a reader without a previous snapshot waits for the engine's thread, and how long each time. */
@@ -144,10 +144,10 @@ export class SharedTableReader {
   }
 
   /**
-   * Checks that the sequence word is still `before`. This must not be a plain load: on some CPUs, earlier reads could
-   * be reordered after it. A read-modify-write is ordered after them. It is also ordered before any later change,
-   * because the owner changes this word only with Atomics.add (fetch_add), so the owner's next add observes this one.
-   * Adding 0 leaves the count unchanged.
+   * Checks that the sequence word is still `before`. It uses a read-modify-write that adds 0, because some CPUs could
+   * reorder the earlier reads of the rows after a plain load. The read-modify-write is ordered after those reads. It is
+   * also ordered before the engine's next change: the engine updates the word only with Atomics.add (fetch_add), so its
+   * next add observes ours.
    */
   #isUnchanged(before: number): boolean {
     return Atomics.add(this.#copier.table, SEQ, 0) === before;

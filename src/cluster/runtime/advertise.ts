@@ -56,8 +56,8 @@ export function withName(settings: RuntimeSettings, self: Address): RuntimeSetti
 }
 
 /**
- * Replaces a host name in `advertise` by one of its addresses. It prefers the family of `bind`, then an address that
- * other machines can use, then one of this machine. Rejects with ERR_RESOLVE_FAILED.
+ * Replaces a host name in `advertise` by one of its addresses. The criteria, in order of priority: the address has the
+ * same family as `bind`, it is not a loopback address, and it belongs to this machine. Rejects with ERR_RESOLVE_FAILED.
  */
 export async function withAdvertisedIp(settings: RuntimeSettings): Promise<RuntimeSettings> {
   const { advertise, bind } = settings;

@@ -47,7 +47,7 @@ export interface CommandDriver {
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
   renewLeases(request: LeaseRequest): void;
   stats(): ClusterStats;
-  /** The node is about to leave, so it stops looking for other members. */
+  /** The node is about to leave, so it stops reconnecting to failed members and seeds. */
   leaving(): void;
   stop(): Promise<void>;
 }
@@ -122,8 +122,8 @@ export class CommandRunner {
   }
 
   /**
-   * True when two living processes have the name of a conflict. Otherwise the member has restarted at another address,
-   * and we have heard of its new process before the end of the old one, or the other way round.
+   * Checks a name conflict by pinging both addresses, and returns true when both answer. If only one does, the member
+   * has merely restarted at another address, and the updates about its old and its new process have overlapped.
    */
   async isConflictReal({ member, other }: ConflictEvent): Promise<boolean> {
     const { clock, engine } = this.#driver;

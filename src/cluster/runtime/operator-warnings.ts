@@ -27,7 +27,8 @@ const REPEAT_MS = 10_000;
 const REPEAT_MAX_MS = 3_600_000;
 
 /**
- * Services that start together find each other within this time, ms. Until then a silent seed is no problem.
+ * A seed that does not answer causes no warning for this long after the start, ms. Services that start together find
+ * each other within this time.
  */
 const QUIET_MS = 1500;
 /**
@@ -276,7 +277,8 @@ export class OperatorWarnings {
     const ip = formatIp(from.ip);
     const ignored = `a node at ${ip} is ignored`;
     if (code === REJECT.labelMismatch) {
-      // Clusters with different labels may share a machine, and new nodes search for others there.
+      // Do not warn about a sender on this machine. Clusters with different labels may share a machine, and a new node
+      // tries the local ports in search of its own cluster.
       if (isOwnIp(from.ip)) return true;
       const ours = label === '' ? 'this node has none' : `this node has ${JSON.stringify(label)}`;
       return this.#warn('HEARSAY_LABEL_DIFFERS', { from: ip }, `${ignored}: its \`label\` differs; ${ours}.`);

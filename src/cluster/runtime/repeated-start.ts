@@ -14,9 +14,9 @@ const LAST_START = Symbol.for('hearsay.lastStart');
 const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly cluster: WeakRef<Started> } };
 
 /**
- * Warns when a member is started with the same seeds and label as the previous one of this process, which still runs,
- * as after a hot reload. There is no warning with a `name` or a `bind`, because a repeated start then either fails by
- * itself or is intended.
+ * Warns when the member that this process started last is still running and has the same seeds and label as the new
+ * one. This typically happens after a hot reload. There is no warning with a `name` or a `bind`, because a repeated
+ * start then either fails by itself or is intended.
  */
 export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {
   if (naming === 'given' || bind !== undefined) return;

@@ -51,8 +51,8 @@ const JOIN_RETRY_MS = 250;
 
 /**
  * The largest `stallAfterMs` with which links are handed to the program's thread, ms. A blocked program writes no
- * keepalives, and the other side tolerates that only once the stall is announced. With a larger value the announcement
- * could come too late, so the engine keeps the links.
+ * keepalives on its links, and a peer tolerates the silence only after this node has announced the stall. With a larger
+ * `stallAfterMs`, the peer could time out before that announcement, so the links stay on the engine's thread.
  */
 const HANDOVER_STALL_MS_MAX = 2000;
 
@@ -285,9 +285,9 @@ export class NodeRuntime {
   }
 
   /**
-   * Collects the datagrams of a turn, so that they need only one call of the kernel. Inline engines share their codec,
-   * so they can collect datagrams only with the batched socket, which delivers its whole batch before another socket
-   * runs.
+   * Collects the datagrams of a turn, so that one kernel call can handle them all. Inline engines share one codec, so
+   * an inline engine must handle its datagrams before another engine receives any. It therefore collects them only with
+   * the batched socket, which delivers its whole batch before another socket runs.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);
@@ -459,7 +459,8 @@ export class NodeRuntime {
     const outcome = isWaiting && (await this.#joinUntil(untilMs, seeds, commands)) ? { ...first, joined: 1 } : first;
     const { joined, problems, onlySelf } = outcome;
     const { nameConflict } = this.#operatorWarnings;
-    // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
+    // A conflict over the default name (the host name) throws too. Cluster.start() catches the error and tries again
+    // with a longer name.
     if (nameConflict && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
       throw new HearsayError(
         'ERR_NAME_CONFLICT',

@@ -29,8 +29,7 @@ import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { programLinks } from './program-links.ts';
 
 /**
- * Minimum length from which a buffer is transferred to the other thread, because that then costs less than copying it,
- * bytes.
+ * A buffer of at least this many bytes is transferred to the other thread, which at that size is cheaper than a copy.
  */
 const MOVED_BYTES_MIN = 16 * 1024;
 /** Longest wait for the end of a thread, ms. */
@@ -227,8 +226,8 @@ export class WorkerBridge implements Bridge {
 }
 
 /**
- * Ends a thread. A lookup of a host name cannot be cancelled, and the thread ends only after it. With a
- * silent name server that takes many seconds, so do not wait for it.
+ * Terminates a thread, but waits at most TERMINATE_MS. A thread cannot end during a DNS lookup, and the lookup cannot
+ * be cancelled. If the name server does not answer, that would take many seconds.
  */
 async function terminate(worker: Worker): Promise<void> {
   let timer: NodeJS.Timeout | undefined;

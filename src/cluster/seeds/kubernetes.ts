@@ -23,8 +23,8 @@ interface SliceList {
 }
 
 /**
- * Addresses of the pods of a service: `service` or `namespace/service`. Pods that are not ready count too,
- * because a pod gets ready only after it has found the others.
+ * Addresses of the pods of a service: `service` or `namespace/service`. Pods that are not ready are included, because a
+ * pod becomes ready only after it has found the others.
  */
 export async function kubernetesMembers(
   text: string,

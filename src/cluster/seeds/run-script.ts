@@ -1,4 +1,4 @@
-/** Output that is kept: the last bytes, as in Serf. */
+/** By default, only this many bytes at the end of each output stream are kept, as in Serf. */
 const OUTPUT_BYTES = 8 * 1024;
 /** How long to wait for the output to close after a script has exited, ms. A child process may still hold it open. */
 const LINGER_MS = 200;

@@ -1,6 +1,6 @@
 import type { SrvRecord } from 'node:dns';
 
-/** Looks SRV records up with the search domains of the system, which Node applies only to addresses. */
+/** Looks up SRV records, trying the system's search domains. Node applies those domains only to address lookups. */
 export async function resolveSrv(
   name: string,
   signal?: AbortSignal,
