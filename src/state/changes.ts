@@ -79,7 +79,7 @@ export class MapChanges {
     const isAbsent = (): boolean => this.#store.versions(SPACE.set, name, element).size === 0;
     const change = { type, space: 'set', key: key.groupText, owner: undefined, node, isLocal } as const;
     if (type === 'set') this.#add({ ...change, value: element, previous: undefined });
-    // Defer the removal, because a tag that replaces this one may come later in the same message.
+    // Check again before reporting the removal: a later record in the same message may add a new tag for this element.
     else if (isAbsent()) this.defer(() => isAbsent() && this.#emit({ ...change, value: undefined, previous: element }));
   }
 

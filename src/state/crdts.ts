@@ -15,8 +15,8 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The maximum number of writers in the version vector of a register's value. The vector is needed to hide an
- * overwritten value only until that value's tombstone arrives, so old writers are not needed.
+ * The maximum number of writers in the version vector of a register's value. The vector hides an overwritten value, and
+ * is needed only until that value's tombstone arrives. Old writers can therefore be dropped from it.
  */
 const VECTOR_MAX = 16;
 

@@ -65,8 +65,8 @@ export interface MapOptions {
   /** Maximum number of dormant tombstones that a member keeps (see `retentionSites`). Default 100,000. */
   readonly retentionMax?: number | undefined;
   /**
-   * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.
-   * Otherwise they could choose keys with the same hash, which makes the map slow.
+   * Secret for the hashes of the map. Set it, to the same value on all nodes, if untrusted parties can choose keys.
+   * Without a secret they could choose keys whose hashes collide, which makes the map slow.
    */
   readonly secret?: Uint8Array | string | undefined;
   /** True: only members of the same zone share the map. Each zone then has its own. Default false. */

@@ -45,8 +45,8 @@ export interface MapConflict {
 }
 
 /**
- * Called for each conflict, on every node where both values meet. If it returns a value, the node whose write
- * has lost writes this value. The other nodes ignore the result.
+ * Called for each conflict, on every node that sees both values. If it returns a value, the node whose write has lost
+ * writes this value. The other nodes ignore the result.
  */
 export type ConflictHandler = (conflict: MapConflict) => Uint8Array | undefined;
 
@@ -469,7 +469,8 @@ export class ReplicatedMap {
     const keyBytes = bytesOf(key);
     const whole = recordKey(space, group, keyBytes);
     const hasValue = this.#store.get(whole) !== undefined;
-    // A value that has not arrived yet is possible only for a shared key, and only for a key that set() would accept.
+    // Write a tombstone even without a local value if another node's write may still arrive. That can happen only for a
+    // shared key that set() would accept.
     const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
     if (hasValue || mayArrive) this.#store.remove([whole]);
     return hasValue;

@@ -281,8 +281,8 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // Drop the message while our clock is in doubt. A record that lost against one of our wrong timestamps would count
-    // as seen and stay lost. A later exchange brings the dropped records.
+    // Drop the message while our clock is in doubt. An incoming record could lose against one of our wrong timestamps.
+    // It would then count as seen, and never be sent to us again. A later exchange brings the dropped records.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {

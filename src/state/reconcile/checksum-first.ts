@@ -26,14 +26,17 @@ const FLAG = {
 } as const;
 const FLAGS_ALL = 15;
 /**
- * Above this ratio of differing records to writers, comparing the versions of all writers is cheaper than comparing
- * ranges.
+ * A threshold for the number of differing records per writer. Above it, comparing the versions of all writers is
+ * cheaper than comparing ranges.
  */
 const MANY_PER_WRITER = 1 / 16;
 
 export interface ChecksumFirstPlan {
   readonly id: number;
-  /** The strategy that compares coverage (the writers' versions). It is cheap, but does not find every difference. */
+  /**
+   * The strategy that compares versions, that is, which sequence numbers of each writer a store has seen (WriterVersion
+   * in port.ts). It is cheap, but does not find every difference.
+   */
   readonly versions: Strategy;
   /** The strategy that compares all records. */
   readonly full: Strategy;
@@ -63,9 +66,9 @@ interface Checksums {
  * The side that ended a stage of versions sends sums again. "equal" ends the conversation; otherwise the
  * other side opens the full comparison.
  *
- * With many writers the acceptor opens the full comparison at once. If the acceptor's sums show many differences, the
- * opener sets that message aside and opens a stage of versions first. It answers the message afterwards if something
- * may still differ.
+ * With many writers, the acceptor opens the full comparison at once. If the sums in its opening message show many
+ * differences, the opener sets that message aside and runs a stage of versions first. The opener answers the saved
+ * message afterwards, if the stores may still differ.
  *
  * The first byte of a message names its strategy. Stores with different hash keys (when not all nodes have
  * the same one yet) compare only versions, and `needsFull` stays true.
@@ -127,7 +130,8 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // When comparing versions has found nothing, the difference must lie among the writes that both sides cover.
+      // Resume the full comparison if the stage of versions was incomplete or moved no record. In the second case, the
+      // difference must lie among writes that both sides have already seen.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }
@@ -168,9 +172,9 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply, isDone: isAfter, refused: undefined };
     }
     const isCovered = isSame(theirs.versions, log.sum);
-    // The records are equal, but the versions are not. After a comparison of versions this is the best
-    // possible result, because a collected tombstone counts on one side only. But if that comparison was
-    // incomplete, continue.
+    // Equal records normally end the exchange only if the versions are equal too. After a complete comparison of
+    // versions, equal records are enough: the versions may never match, because a collected tombstone counts on one
+    // side only.
     const isEnough = isCovered || (isAfter && !this.#stages.get(versions.id)?.needsFull);
     if (isSame(theirs.records, rootOf(this.#store)) && isEnough) {
       this.#isOver = true;

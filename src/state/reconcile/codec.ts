@@ -192,7 +192,8 @@ export class EntryWriter {
 
   /** Writes a version with at most `runs` of its runs. */
   version({ writer, max, gc, ahead }: WriterVersion, runs = 0): void {
-    // Do not cache the name. A writer has only one version, which follows its records, so that would rarely save bytes.
+    // Do not remember the name for later references. A writer's version is written once, after that writer's records,
+    // so the name rarely appears again.
     this.#name(writer);
     this.#out.varint(max);
     this.#out.varint(gc);
@@ -243,8 +244,8 @@ let fields = new Int32Array(0);
 interface Writer {
   readonly name: string;
   /**
-   * True when the name is ASCII. Any other name may not re-encode to the received bytes, so the kernel's hash of it
-   * cannot be used.
+   * True when the name is ASCII. The kernel hashes the received bytes of the name. A name that is not ASCII may encode
+   * to different bytes after decoding, so the kernel's hash cannot be used for it.
    */
   readonly isAscii?: boolean;
   sequence: number;

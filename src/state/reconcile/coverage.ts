@@ -5,12 +5,15 @@ const VERSION_BYTES = 20;
 const RUN_BYTES = 8;
 
 /**
- * Parts of a writer's sequences as pairs (from, to]: after `from` up to `to`. They are in ascending order and
- * do not touch.
+ * Ranges of one writer's sequence numbers, as a flat list of pairs (from, to]: `from` is excluded and `to` is included.
+ * The ranges are in ascending order, and neither overlap nor touch.
  */
 export type Spans = number[];
 
-/** Everything of a writer that `mine` covers and `theirs` does not. An undefined version covers nothing. */
+/**
+ * Returns the sequence numbers of one writer that `mine` covers and `theirs` does not. A version covers the sequence
+ * numbers that its store has seen (WriterVersion in port.ts). An undefined version covers nothing.
+ */
 export function uncovered(mine: WriterVersion | undefined, theirs: WriterVersion | undefined): Spans {
   // Most writers have no gaps.
   if (mine && theirs && mine.ahead.length + theirs.ahead.length === 0)

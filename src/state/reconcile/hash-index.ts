@@ -89,8 +89,8 @@ export class HashIndex implements HashIndexView {
   }
 
   /**
-   * Removes a slot. Returns false when it is not in the index. Its position is passed again, so that removing
-   * a slot that was never added does no harm.
+   * Removes a slot. Returns false when it is not in the index. The caller supplies the position, because a slot that
+   * was never added has no stored position that could be trusted.
    */
   remove(slot: number, position: number): boolean {
     const part = this.#parts[position >>> (32 - PART_BITS)];

@@ -10,7 +10,10 @@ import type { MessageHash, StateEntry } from './port.ts';
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
 
-/** A record of a message, with its hashes as signed words. A changed copy of it is a plain object. */
+/**
+ * A record decoded from a message, with its hashes as signed words. A copy made with `{ ...entry }` is a plain object
+ * and not a HashedEntry, so its hashes are not trusted.
+ */
 export class HashedEntry implements StateEntry {
   declare readonly key: Uint8Array;
   declare readonly writer: string;
@@ -44,11 +47,10 @@ export class HashedEntry implements StateEntry {
 }
 
 /**
- * The hashes of one map, with a secret key of 128 bits. Somebody who chooses keys and values but does not
- * know the secret cannot choose records with equal hashes, nor two different sets of records with equal sums
- * (see Meyer's section on adversarial inputs). It uses SipHash-2-4 for data that an attacker can choose. The
- * bulk of a value uses XXH3 with a secret seed, because that hash only has to distinguish two values of the
- * same write.
+ * The hashes of one map, with a secret key of 128 bits. Without the secret, an attacker who chooses keys and values
+ * cannot make two records with equal hashes, or two different sets of records with equal sums (see Meyer's section on
+ * adversarial inputs). It uses SipHash-2-4 for data that an attacker can choose. The bulk of a value uses XXH3 with a
+ * secret seed, because that hash only has to distinguish two values of the same write.
  *
  * Results are left in fields, so that hashing allocates nothing.
  */

@@ -47,10 +47,10 @@ export interface PeelBackOptions extends ConversationOptions {
 }
 
 /**
- * "Peel back and rumor" (Demers et al. 1987, §1.5). It exchanges checksums and records until the checksums
- * are equal, the records with the most recent updates first. This is cheap when all differences are recent,
- * and it needs neither versions nor trees. When an old record differs, it sends everything that is more
- * recent. A record that is new for somebody moves to the front of that store's list, so the others move back.
+ * "Peel back and rumor" (Demers et al. 1987, §1.5). Both sides send records, the most recently updated first, until
+ * their checksums are equal. This is cheap when all differences are recent, and it needs neither versions nor trees.
+ * When an old record differs, it sends everything that is more recent. A store moves each record that is new to it to
+ * the front of its list, which pushes the other records back.
  */
 export class PeelBackConversation implements Conversation {
   needsFull = false;

@@ -50,12 +50,13 @@ export const WRITER_BYTES_MAX: number = MAP_LIMIT.writerBytes;
 export const VALUE_BYTES_MAX: number = MAP_LIMIT.valueBytes;
 
 /**
- * What is known of one writer. Sequences up to `max` are *covered*: for each of them, this store has accepted the
- * write, or one that replaces it. Tombstones up to `gc` may have been deleted. So a member that covers less than `gc`
- * cannot be brought up to date with later writes alone (chitchat's last_gc_version).
+ * What a store knows of one writer. A sequence number is *covered* when the store has accepted that write, or one that
+ * replaces it. All sequences up to `max` are covered, and the covered sequences are the store's *coverage*. Tombstones
+ * up to `gc` may have been collected. A member that covers less than `gc` may have missed those deletions, so later
+ * writes alone cannot bring it up to date (chitchat's last_gc_version).
  *
- * A writer may hear that others cover more of it than it has written, because a member is malicious or because it has
- * lost its state. Then it continues above that number.
+ * A writer may hear that others cover sequences that it has not written, because a member is malicious or because the
+ * writer has lost its state. It must not reuse those sequences (see store/own-writers.ts).
  */
 export interface WriterVersion {
   readonly writer: string;
@@ -94,9 +95,10 @@ export interface ApplyResult {
   /** The number of entries that exceeded a limit of the store, or were impossible (a clock too far ahead). */
   readonly refused: number;
   /**
-   * Indices of entries that are known here to be deleted or expired: the store covers the write (by max or ahead), but
-   * does not have its key any more. So its tombstone was deleted, here or where the coverage came from. These entries
-   * are refused, and the sender is asked to discard its copies. This makes it safe to delete tombstones.
+   * Indices of the entries that this store knows to be deleted or expired. It knows that when it covers the write (see
+   * WriterVersion) but no longer has the key: the key's tombstone must have been collected, here or at the member that
+   * reported the coverage. These entries are refused, and the sender is asked to discard its copies. This makes it safe
+   * to collect tombstones.
    *
    * This works only if coverage is accurate. So a store claims to cover only what it has accepted, what exchanges have
    * reported (covers), and what its own rules have removed (expired values, records of a dead owner).
@@ -122,9 +124,8 @@ export interface ReconcileStore {
   read(slot: number): StateEntry;
   /**
    * Accepts those entries that are newer than the stored records, then applies the covers. Never throws for data from
-   * the network. All nodes must pick the same winner of two entries with one key, and that choice must consider
-   * everything that is in the fingerprint, even kind and value. Otherwise two nodes could keep different records for
-   * ever.
+   * the network. When two entries have the same key, all nodes must pick the same winner. The choice must consider
+   * every field in the fingerprint, even kind and value. Otherwise two nodes could keep different records for ever.
    */
   apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult;
   /**

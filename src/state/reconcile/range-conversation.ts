@@ -57,8 +57,8 @@ const RUNS_MAX = 16;
  */
 const TASKS_MAX = 131_072;
 /**
- * A list, or a request for records, that covers a range with more records than this is answered with sums. No honest
- * peer would have listed such a range.
+ * When the peer sends a list or a request for a range in which we have more records than this, we answer with sums. No
+ * honest peer would have listed such a range.
  */
 const LISTED_MAX = 1024;
 /**
@@ -112,7 +112,7 @@ export class RangeConversation implements Conversation {
   #visits = 0;
   /** True when a record did not fit into the present message. */
   #isFull = false;
-  /** Writers whose records were sent or received. Their coverage is reported first. */
+  /** The writers whose records were sent or received. Their versions (port.ts) go into a message first. */
   readonly #touched = new Set<string>();
 
   constructor(store: ReconcileStore, plan: RangePlan, options: ConversationOptions & { readonly isQuiet?: boolean }) {
@@ -177,7 +177,7 @@ export class RangeConversation implements Conversation {
       }
       for (const { writer } of entries) this.#touched.add(writer);
     }
-    // The peer has the same records as we do, so everything that it covers is covered for us too.
+    // The peer has the same records as we do, so we can adopt its coverage: the writes that it has seen (coverage.ts).
     if (versions.length > 0 && roots && this.#isEqual(roots.records)) {
       store.apply(nowMs, [], versions.flatMap(coversOf));
     }
@@ -371,8 +371,9 @@ export class RangeConversation implements Conversation {
     if (this.#tasks.length > 0 || !draft.isEmpty || isWaitedFor) {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
     }
-    // Nothing is left to send or to ask. The acceptor always tells the opener so. The opener replies only to report
-    // coverage that the acceptor lacks.
+    // Nothing is left to send or to request. The acceptor always replies, so that the opener learns that the exchange
+    // is over. The opener normally ends without a reply. It replies only if the records are equal but the coverage
+    // differs, to report its own. Coverage is the set of writes that a store has seen (coverage.ts).
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);
@@ -431,7 +432,10 @@ function idOf(ids: Uint32Array, at: number, idWords: number): number {
   return idWords === 1 ? low : low + ((ids[at + 1] as number) & 0x1fffff) * 4294967296;
 }
 
-/** Estimates the number of differences from the parts that differ, allowing for several differences in one part. */
+/**
+ * Estimates the number of differing records from how many sub-ranges in the peer's opening message have a different
+ * sum. The formula corrects for several differences that fall into the same sub-range.
+ */
 function differencesIn(plan: RangePlan, store: ReconcileStore, salt: number, opening: Uint8Array): number {
   const message = decodeRange(plan.id, opening, plan);
   if (typeof message === 'string' || message.roots === undefined) return 0;

@@ -50,18 +50,18 @@ export interface ScuttlebuttOptions extends ConversationOptions {
 }
 
 /**
- * Scuttlebutt reconciliation (van Renesse et al., LADIS 2008; used by Cassandra and chitchat). First both
- * sides say what they cover of each writer. Then each sends what the other one does not cover, in the order
- * of the writers' sequences.
+ * Scuttlebutt reconciliation (van Renesse et al., LADIS 2008; used by Cassandra and chitchat). First both sides send a
+ * digest of their coverage: which sequence numbers of each writer they have seen (WriterVersion in port.ts). Then each
+ * sends the records that the other one does not cover, in the order of the writers' sequences.
  *
  *   opener: digest          acceptor: delta and its own digest of what it lacks          opener: delta
  *
  * What does not fit into a message follows in the next one. If the conversation ends early, the next digest
  * shows what has arrived, and the rest is sent then.
  *
- * Some writes are covered but no longer exist, because they were replaced. They are reported only at the end, after
- * everything that could have replaced them was sent. Otherwise the receiver could refuse an old record from another
- * member, because it believes that it has seen the record's deletion.
+ * Some covered writes no longer exist, because later writes replaced them. Their coverage is reported only at the end,
+ * after every record that could have replaced them. Otherwise the receiver would cover a write while it has no record
+ * for that key. It would take the key for deleted, and refuse the old record from another member.
  *
  * Writers with the most records come first (scuttle-depth, the order with the lowest staleness in the paper's
  * figures). Two things differ from the paper: budgets are in bytes, and digests contain the runs that rumors
@@ -168,8 +168,8 @@ export class ScuttlebuttConversation implements Conversation {
       if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
-      // The peer may also lack records of writers that the opening did not mention. Such a record can replace a record
-      // of another writer.
+      // The digest is incomplete, so the peer may also lack records of writers that it did not mention. Such a record
+      // may have replaced a write of a mentioned writer, so it is not safe to report any coverage.
       if (step === 0) {
         this.#covers = [];
         this.needsFull = true;
@@ -193,8 +193,8 @@ export class ScuttlebuttConversation implements Conversation {
       const from = spans[i] as number;
       const to = spans[i + 1] as number;
       width += to - from;
-      // Tombstones up to `gc` no longer exist here. If we claimed to have sent everything, the peer would not notice
-      // that it has missed them.
+      // Report no coverage for a span that starts below `gc`. We may have collected its tombstones and cannot send
+      // them. If we claimed to have sent everything, the peer would not notice that it has missed those deletions.
       if (from >= gc) this.#covers.push({ writer, from, to });
     }
     const count = Math.min(width, log.countAfter(writer, spans[0] as number));
@@ -205,7 +205,8 @@ export class ScuttlebuttConversation implements Conversation {
   #answer(theirs: Message): Turn {
     const isLast = (theirs.flags & FLAG.last) !== 0;
     const isNothing = !this.#hasMore && (theirs.flags & FLAG.more) === 0;
-    // When there is nothing to send, the opener is notified. In all other cases a side that has finished sends nothing.
+    // The acceptor always answers the opening (step 0), even with nothing to send, so that the opener learns that the
+    // exchange is over. Later in the exchange, a side that has finished sends nothing.
     if (isLast || (isNothing && theirs.step > 0)) return this.#exchangeState.end();
     const digest: WriterVersion[] = [];
     let capacity = (this.#exchangeState.budgetBytes >> 1) - HEAD_BYTES;
@@ -293,10 +294,10 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   /**
-   * Adds records that have changed here since we worked out what the peer lacks, except those that came from the peer.
-   * Such a record may have replaced one that we had to send, and the peer must have one of the two before we say that
-   * it covers the write. When this does not fit into the message, nothing is said about coverage, and a later exchange
-   * reports it.
+   * Adds the records that have changed here since we worked out what the peer lacks, except those that came from the
+   * peer. Such a record may have replaced one that we still had to send. We may report the replaced write as covered
+   * only once the peer has its replacement. If these records do not fit into the message, we report no coverage, and
+   * leave that to a later exchange.
    */
   #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;

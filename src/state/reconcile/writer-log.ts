@@ -9,7 +9,8 @@ import { SequenceList } from './sequence-list.ts';
 const AHEAD_MAX = 256;
 
 /**
- * Writers without records are remembered up to this number, because a member can invent any number of them.
+ * Once this many writers are known, coverage of a new writer is ignored unless we store one of its records. A member
+ * could otherwise invent any number of writers.
  */
 const WRITERS_MAX = 65_536;
 
@@ -53,8 +54,8 @@ class Writer extends SequenceList {
 export class WriterLog implements WriterLogView {
   readonly #sum: RangeSum = { count: 0, low: 0, high: 0 };
   /**
-   * Writers whose version has changed since the sum was last read. So a million writes of one writer are
-   * hashed only once.
+   * The writers whose version has changed since the sum was last read. They are hashed at the next read, so a million
+   * writes of one writer cost only one hash.
    */
   readonly #dirty: Writer[] = [];
   readonly #hash: StateHash;

@@ -8,7 +8,7 @@ const VOTERS = 7;
 /** The retry interval for members that have not answered, ms, and the total number of attempts. */
 const RETRY_MS = 200;
 const TRIES = 3;
-/** An answer that took longer says little about the time, ms: its sender was paused. */
+/** An answer with a longer round trip than this is ignored, ms. Its sender was paused, so its time is stale. */
 const ROUND_TRIP_MAX_MS = 2000;
 /**
  * Ages are measured over the network, so two ages that differ by less than this many ms count as equal, and the
@@ -127,8 +127,8 @@ export class ClusterClock {
   }
 
   /**
-   * Call this when another member's timestamp is too far ahead. Returns true when a recent vote has shown that our time
-   * is not the reason.
+   * Call this when another member's timestamp is too far ahead. Returns true when a recent vote has confirmed our time,
+   * so that the other member's clock must be wrong. Otherwise it schedules a vote.
    */
   doubt(nowMs: number): boolean {
     const isChecked = !this.isVoting && nowMs - this.#votedMs < REPEAT_MS && this.#sinceMs < this.#votedMs;
@@ -245,8 +245,8 @@ export class ClusterClock {
 }
 
 /**
- * Chooses the time that most machines agree on. Without a majority, as between two members, it is the time that has
- * been in use the longest. So the clock that has jumped, or the member that has just started, gives way.
+ * Chooses the time that most machines agree on. Without a majority, as between two members, it chooses the time that
+ * has been in use the longest. So a member whose clock has jumped, or that has just started, adopts the other's time.
  */
 function choose(own: Ballot, others: readonly Ballot[], electorate: number): number {
   const all = [own, ...others];

@@ -18,9 +18,9 @@ interface Request {
 }
 
 /**
- * Passes the deletion history of a map (PurgedTombstones) from member to member. Tombstones are collected, so a member
- * that started or was away after a deletion has no other proof of it, and would accept the key from an old snapshot.
- * This way the proof outlives every member that took part in the deletion.
+ * Passes the deletion history of a map (PurgedTombstones) from member to member. Tombstones are eventually collected. A
+ * member that was away during a deletion, or started later, then has no evidence of it, and would accept the deleted
+ * key from an old snapshot. The history provides that evidence, even after every member that saw the deletion is gone.
  */
 export class DeletionHistory {
   readonly #store: MapStore;
@@ -52,8 +52,9 @@ export class DeletionHistory {
   }
 
   /**
-   * Call this after comparing the map with a member. We then cover the writes that its deletion history refers to.
-   * `isOlder` is true when its copy has existed for longer than ours.
+   * Call this after comparing the map with a member. Only then have we seen the writes that its deletion history refers
+   * to, so only then is that history useful. `isOlder` is true when the member's replica has existed for longer than
+   * ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =

@@ -76,7 +76,7 @@ interface Exchange {
   /** Messages that are ready, and whether a stream is being written. */
   outbox: Uint8Array[];
   isStreamOpen: boolean;
-  /** Whether the latest message ends the exchange: first for our own message, then for the peer's. */
+  /** `isLast`: our own latest message ends the exchange. `areTheyDone`: the peer's latest message does. */
   isLast: boolean;
   areTheyDone: boolean;
 }

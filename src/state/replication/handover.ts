@@ -69,9 +69,9 @@ export class Handover {
 }
 
 /**
- * After an exchange that has sent records, runs a second one as confirmation. The first exchange may be complete for us
- * before it is for the other side. If we left then, the other side would conclude that the rest of the transfer was
- * lost.
+ * After an exchange that has sent records, runs a second one as confirmation. An exchange is complete for us once we
+ * have sent everything, while the peer may still be applying the records. If we left then, the peer would conclude that
+ * the rest of the transfer was lost.
  */
 function confirmed(exchange: ComparisonsPort['exchange']): ComparisonsPort['exchange'] {
   return (nowMs, peer, report) =>

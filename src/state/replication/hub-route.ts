@@ -9,10 +9,11 @@ const BUSY_WRITERS = 12;
 const OVERDUE_INTERVALS = 2;
 
 /**
- * In a cluster that is too small for slices, each writer sends its records to every member: n² packets when all write.
- * While many members write, they send their records to one member instead, the hub, which forwards them to all in full
- * packets. The hub is the first member by name. Its program may be blocked, so a writer checks that its own record
- * comes back from the hub.
+ * Reduces the packets of a small cluster in which many members write. Such a cluster does not forward records through
+ * slice leaders (spreader.ts). Each writer sends its records to every member, which takes n² packets when all write. So
+ * while many members write, they send their records to one member instead, the hub, which forwards them to all in full
+ * packets. The hub is the first member by name. The hub's program may be blocked, so each writer checks that its own
+ * records come back from the hub.
  */
 export class HubRoute {
   readonly #node: string;

@@ -35,7 +35,10 @@ export class InitialSync {
   hasFinishedAny = false;
   #comparisons: Comparisons;
   readonly #waiting: Synced[] = [];
-  /** Members that have sent us a part of their copy while ours was new, each with the oldest timestamp in that part. */
+  /**
+   * The members whose transfer to our new replica has not finished, each with the oldest timestamp among the records
+   * that it has sent so far.
+   */
   readonly #unfinished = new Map<string, number>();
   readonly #peers: ReplicaPeers;
   readonly #prng: Prng;
@@ -121,7 +124,10 @@ export class InitialSync {
     return true;
   }
 
-  /** The member whose transfer broke off, unless a comparison with an equally old replica has made up for that. */
+  /**
+   * Returns a member that disappeared in the middle of its transfer to us. Such a member is ignored once we have
+   * completed a comparison with a replica that is at least as old as the records which that member sent.
+   */
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {
       if (this.#peers.has(peer)) continue;

@@ -8,8 +8,9 @@ import { recordKey, SPACE } from '../store/record.ts';
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
 export const DIRECTORY = 'hearsay.maps';
 /**
- * The directory has the registry's gossip interval, so that the first records of both share a packet. It has almost no
- * tombstones, and costs an idle member no packets where the ring repairs it.
+ * The directory uses the same gossip interval as the registry, so that the first records of both maps share a packet.
+ * It has almost no tombstones, so it compares them rarely. It skips routine exchanges where the ring's heartbeats
+ * compare its checksum, so it costs an idle member no packets.
  */
 export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
   ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),

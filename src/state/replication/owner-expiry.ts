@@ -24,8 +24,9 @@ export interface OwnerExpiryPort {
 }
 
 /**
- * Removes the records of an owner `ttlMs` after its end. The member list alone says whether an owner lives. A member
- * that starts later cannot see when it ended, and asks the others, so that all remove the records at the same time:
+ * Removes an owner's records `ttlMs` after the owner has failed or left, which is called its end. Only the member list
+ * decides whether an owner is alive. A member that starts later has not seen the end, so it asks the others for its
+ * time. All members then remove the records at the same time:
  *
  *   request   count, (length and name) ...
  *   answer    count, (length and name | for how long it has been absent, ms | 1 if that is exact) ...
@@ -123,8 +124,9 @@ export class OwnerExpiry {
   }
 
   /**
-   * True when an owner's records should be kept. A live member that has the map maintains its namespace itself. A
-   * member that has closed the map keeps its records, but not those of an earlier process under its name.
+   * True when an owner's records should be kept. They are always kept for a live member that has the map, because that
+   * member maintains its namespace itself. For a live member that has closed the map, they are kept only if its current
+   * process wrote them, and not an earlier process with the same name.
    */
   #isLiving(owner: string, absence: Absence | undefined): boolean {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;

@@ -70,8 +70,8 @@ export class PeerTracker {
   }
 
   /**
-   * Notes a member event. It may be older than our last read of the table, so when it says that a member has no maps,
-   * the table is read again. Returns false when the event does not concern maps.
+   * Notes a member event. The event may be older than our last read of the member table. So if it says that the member
+   * has no maps, we do not trust it and read the table again. Returns false when the event does not concern maps.
    */
   note(member: MemberLike): boolean {
     const { name } = member;
@@ -83,9 +83,9 @@ export class PeerTracker {
   }
 
   /**
-   * Notes that this member has written a record to a map that it opened at `openedMs`, so that it counts as a peer at
-   * once. When a thousand members open their maps at once, gossip announces only about 200 per second, and meanwhile
-   * rumors would miss some of them.
+   * Makes a member a peer as soon as we see a record that it has written. `openedMs` is when it opened that map.
+   * Waiting for its announcement would be too slow: when a thousand members open their maps at once, gossip announces
+   * only about 200 per second, and meanwhile the rest would get no rumors from us.
    */
   noteWriter(name: string, openedMs: number): void {
     const member = this.#source.member(name);
@@ -114,8 +114,8 @@ export class PeerTracker {
       this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
-    // No event reports that a member was removed from the table, so some gone peers are rechecked here. Their number
-    // stays bounded, because each call checks one more peer than it can add.
+    // No event reports that a member was removed from the table, so some of the peers in `#gone` are rechecked here.
+    // That set stays bounded, because each call checks one more peer than it can add.
     let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;

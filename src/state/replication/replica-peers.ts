@@ -31,7 +31,7 @@ export class ReplicaPeers {
   readonly #shown = new Set<string>();
   /** Members without an announcement that have refused a message, the earliest first. */
   readonly #refusedUntil = new Map<string, number>();
-  /** The near peers that depend on gossip. */
+  /** The near peers that need gossip, because the ring does not repair the records that they miss (Peer.isRepaired). */
   readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 

@@ -108,7 +108,10 @@ export class Replica {
   #writtenBefore = 0;
   /** The number of records that exchanges have sent. */
   #sent = 0;
-  /** The records that other members lacked. They are collected from a restore until the next complete exchange. */
+  /**
+   * The slots of the records that exchanges have sent since a restore. Other members lacked these records, so they are
+   * spread to all after the next complete exchange. undefined at all other times.
+   */
   #lacked: Set<number> | undefined;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
@@ -192,8 +195,9 @@ export class Replica {
   }
 
   /**
-   * Repairs a difference after `peer` has shown another checksum. `peer` is '' when our checksum has changed and our
-   * ring neighbour does not have the map.
+   * Starts an exchange because `peer` has reported a checksum that differs from ours. `peer` is '' when our checksum
+   * has changed but our ring neighbour does not have the map. The exchange is then with the next member on the ring
+   * that has it.
    */
   repair(nowMs: number, peer: string): void {
     this.#noteMessage(nowMs, peer);
@@ -221,8 +225,8 @@ export class Replica {
       this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
       for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
     }
-    // If the number of peers has doubled, our latest rumors went only to the few members that were known to have the
-    // map.
+    // Run an exchange soon if the number of peers has doubled. Our latest rumors went only to the few members that we
+    // knew to have the map, so the others may have missed them.
     const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
     if (hasDoubled) this.#exchangeSoon();
     if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
@@ -253,8 +257,9 @@ export class Replica {
   }
 
   /**
-   * Defers the messages of other members until release(). Otherwise, while a snapshot is being read, we would delete
-   * the records of our previous process when other members send them.
+   * Defers the messages of other members until release(). This is used while a snapshot is read. If another member sent
+   * us the records of our previous process before the snapshot has restored them, we would not recognize them as ours
+   * and would delete them.
    */
   hold(): void {
     this.#holds++;
@@ -362,7 +367,7 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
-      // An exchange can also bring the coverage of an owner without any of its records.
+      // Review all owners, because an exchange can make us know an owner's writer name without any of its records.
       for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
@@ -529,8 +534,9 @@ export class Replica {
   }
 
   /**
-   * Compares with one of the members whose tombstone sum is missing or different. Such a member lacks tombstones, or
-   * runs an older release and lacks the map.
+   * Starts an exchange with one of the members whose tombstone checksum is missing or differs from ours
+   * (tombstone-collector.ts). Either that member lacks some tombstones, or it runs an older release and does not have
+   * the map.
    */
   #askMissing(nowMs: number): void {
     const { missing } = this.#collector;

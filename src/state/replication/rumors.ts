@@ -17,7 +17,7 @@ const NAMES_MAX = 1024;
 interface Hot {
   readonly slot: number;
   readonly sequence: number;
-  /** The number of remaining transmissions, and how many of them are spare, so that a burst may drop them. */
+  /** `left` counts the remaining transmissions. `spare` of them are redundant, and are skipped during a burst. */
   left: number;
   spare: number;
 }
@@ -81,9 +81,9 @@ export class RecordRumors {
   }
 
   /**
-   * Makes up to `most` packets for each of these members, beginning with the records that have the most transmissions
-   * left. Each packet is built once, and goes to as many of these members as its first record has transmissions left.
-   * `send` must copy the packet.
+   * Builds up to `most` packets for each of `peers`. Records with the most remaining transmissions are packed first.
+   * Each packet is built once and sent to several peers: the remaining transmissions of its first record determine how
+   * many. `send` must copy the packet.
    */
   pack(
     capacity: number,

@@ -22,9 +22,9 @@ const SLICES = [''];
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
- * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. That
- * misses about e^-3, or 5 %, of the members. For that many records, an exchange is cheaper than further copies. The
- * repair takes up to 1.5 s.
+ * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. Each
+ * record then misses about e^-3, or 5 %, of the members. An exchange repairs that within 1.5 s, and for so many records
+ * it is cheaper than further gossip.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
@@ -59,8 +59,9 @@ interface SpreaderPort {
 }
 
 /**
- * Sends the new records of a map. Where the ring repairs what members miss, the origin of a record sends it to each
- * member once (protocol §25). Otherwise every member gossips it. A packet is encoded once for all its receivers.
+ * Sends the new records of a map. Where the ring's heartbeats compare the map's checksum, a missed record is detected
+ * and repaired, so the origin of a record sends it to each member only once (protocol §25). Elsewhere every member
+ * gossips the record. A packet is encoded once for all its receivers.
  */
 export class Spreader {
   /** The message whose records the store is applying. The caller sets it for that time. */
@@ -220,8 +221,9 @@ export class Spreader {
   }
 
   /**
-   * True when a record came from another zone. A writer's first record can overtake its announcement of maps, and then
-   * its zone is not known here.
+   * True when we have to spread a record in our zone: it was relayed to us as the hub, or it came from another zone. A
+   * record that an unknown writer gossips to us counts too. A writer's first record can overtake its announcement of
+   * maps, and until that arrives we do not know its zone.
    */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (

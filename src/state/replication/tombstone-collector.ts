@@ -11,8 +11,9 @@ const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm a tombstone, in intervals. */
 const GRACE_INTERVALS = 40;
 /**
- * Collection waits for a failed member only while the tombstones are at most this share of the limit `records`.
- * Releases up to 0.3.0 count tombstones against that limit, and collect none without our sum.
+ * Collection waits for a failed member only while the number of tombstones is at most this share of the limit
+ * `records`. While we wait, we publish no sum, so no member collects. Releases up to 0.3.0 count tombstones against
+ * that limit, so a longer wait could fill their maps.
  */
 const AWAITED_SHARE = 0.1;
 /** How long the dormant tombstone of an expired value is kept, in intervals, unless `retentionMs` is less. */
@@ -48,12 +49,13 @@ interface Horizon {
  * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
  * node learns from the others that its old records have ended.
  *
- * A failed member may be behind a partition, so tombstones wait a while for it. Without the tombstones, that member
- * learns only that its own version of a key was deleted. It may then show a later version that was also deleted, until
- * it learns of that deletion too.
+ * A failed member may be behind a partition, so collection waits for it during a grace period. If it returns after the
+ * tombstones are gone, it learns only that its own version of a key was deleted. It may then receive and show a later
+ * version that was deleted as well, until it learns of that deletion too.
  *
- * No tombstone waits longer than that grace period, for whatever reason. Sums may never match: while deleted keys are
- * constantly written again, with clocks far apart, or with an older release. The map stays bounded all the same.
+ * No tombstone is kept beyond that grace period, even if the sums never match. That can happen when deleted keys are
+ * constantly written again, when clocks are far apart, or when a member runs an older release. The limit keeps the map
+ * bounded in these cases too.
  *
  * Some nodes, chosen by the key (`sites`), keep a copy of the tombstone for `retentionMs`. After that, a node
  * that comes back with an old version can restore it, if it meets no member that covers the version. This is

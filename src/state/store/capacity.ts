@@ -3,8 +3,9 @@ import { checkCapacity, exceededLimit, type MapLimits, type MapSize } from './li
 import { type RecordKey, SPACE } from './record.ts';
 
 /**
- * A replica accepts this many times the limits from other members. Each member checks its own writes against its own
- * replica, so concurrent writes exceed the limits together, and refusing them would lose confirmed writes.
+ * A replica accepts this many times the limits from other members. Each member checks its writes only against its own
+ * replica, so concurrent writes can together exceed the limits. Refusing them here would lose writes that have already
+ * succeeded for their programs.
  */
 export const REPLICA_SHARE = 2;
 /** Overwrites may grow a full map up to this multiple of `totalBytes`. This leaves room for concurrent overwrites. */

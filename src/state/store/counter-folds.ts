@@ -27,10 +27,10 @@ interface Fold extends Sums {
 }
 
 /**
- * Bounds the number of records of counters. Each process writes a part of its own, so parts that nobody has written for
- * the retention time are replaced by their sum, which is called a fold. A fold covers everything up to a time. So any
- * member may make one, in a partition too: the later fold contains the earlier one, and each member drops the same
- * parts.
+ * Bounds the number of records of counters. Each process adds to its own record, called a part. Parts that have not
+ * been written for the retention time are replaced by one record with their sum, called a fold. A fold includes all
+ * parts up to a certain time, so a later fold includes any earlier one. Any member may therefore make a fold, even
+ * during a partition, and all members still drop the same parts.
  */
 export class CounterFolds {
   readonly #store: OwnRecords;

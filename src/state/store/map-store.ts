@@ -43,7 +43,7 @@ const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
 const NO_PAYLOAD = new Uint8Array(0);
 /** The value that is written for a dormant tombstone that becomes active again. */
 const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD });
-/** Longest value of a horizon, and of a part or fold of a counter, whatever `valueBytes` is. */
+/** The size limit for horizons (tombstone-collector.ts) and counter records, bytes. It replaces `valueBytes`. */
 const BOOKKEEPING_BYTES = 64;
 
 /**
@@ -269,7 +269,8 @@ export class MapStore implements ReconcileStore {
         this.#noteConflict(held, entry, key);
         return this.#cover(entry);
       }
-      // The stored record (`held`) comes from a snapshot, and waits for the vote that shows whose clock is wrong.
+      // `held` is our own record from a snapshot, and its stamp is in the future. Keep it until a clock vote
+      // (cluster-clock.ts) has shown whether that stamp or our time is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
       if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
@@ -353,7 +354,7 @@ export class MapStore implements ReconcileStore {
     this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
     if (isLocal) this.#writers.note(entry.writer, entry.sequence);
     const isTimed = expiryOf(entry.value) > 0;
-    // A horizon leaves no tombstone, so it stays a value until sweep() drops it.
+    // A horizon (tombstone-collector.ts) leaves no tombstone, so it counts as a value until sweep() drops it.
     const isEnd = isTimed && key.space !== SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
     this.#index(put, key, entry, isEnd);
     if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
@@ -378,7 +379,7 @@ export class MapStore implements ReconcileStore {
     if (slot < 0) return;
     const held = this.read(slot);
     if (held.writer !== writer || held.sequence !== sequence) return;
-    // No other member can know of a deletion of a live record that only we may write, so we write it again.
+    // Only we may delete this record, and we have not. The other member is wrong, so write the record again.
     if (this.valueAt(slot) && this.#isOursAlone(parseKey(key) as RecordKey)) {
       this.#defend({ ...held, key: key.slice() }, slot);
       return;
@@ -488,9 +489,10 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Reactivates a dormant tombstone when an old version of its key arrives. The tombstone is written again, with the
-   * time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step later, because
-   * its writer has changed, and the writer's name breaks ties between equal stamps.
+   * Reactivates a dormant tombstone when an old version of its key arrives (Demers et al. 1987, §2.3). We write the
+   * tombstone again under our own writer name, with the stamp of the deletion plus one step of the hybrid clock. Equal
+   * stamps are ordered by writer name, so with an unchanged stamp our tombstone could lose against a value that the
+   * original tombstone had beaten. The deleted value would then come back.
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;

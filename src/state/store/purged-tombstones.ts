@@ -6,10 +6,11 @@ const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
 
 /**
- * Remembers the deletion times of keys whose tombstones have been collected. This is our proof when we notify a member
- * that its write was deleted. Without proof, a malicious member that misreports what others have seen could make us
- * delete their records. To keep it small, all keys in the same hash bucket share one time. That is enough, because the
- * table is queried only for writes that this node covers.
+ * Remembers the deletion times of keys whose tombstones have been collected. We tell a member that its record was
+ * deleted only if this table confirms a deletion. Coverage alone (the writes that we have seen, reconcile/port.ts) is
+ * not enough: a malicious member could report false coverage, and so make us have other members' records deleted. To
+ * keep the table small, all keys in one hash bucket share one time. That is precise enough, because the table matters
+ * only for writes that this node covers.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);

@@ -3,16 +3,16 @@ import type { Cover, StateEntry } from '../reconcile/port.ts';
 import type { WriterLog } from '../reconcile/writer-log.ts';
 
 /**
- * Maximum number of writers with refused records. A writer is forgotten this long after its last refusal, ms,
- * because the refused record has been replaced by then.
+ * REFUSALS_MAX is the maximum number of writers with refused records. A writer is forgotten REFUSAL_MS after its last
+ * refusal, because the refused record has been replaced by then.
  */
 const REFUSALS_MAX = 4096;
 const REFUSAL_MS = 600_000;
 
 /**
- * Remembers the lowest refused sequence of each writer (refused for exceeding a limit, or because the writer's clock is
- * too far ahead). We may accept such a record later, so nobody must conclude that we have seen its deletion. Therefore
- * coverage stops below it.
+ * Remembers the lowest refused sequence of each writer, and keeps our coverage (reconcile/port.ts) below it. A record
+ * is refused when it exceeds a limit or its writer's clock is too far ahead, and we may accept it later. If we covered
+ * it without storing it, we would take it for deleted when it arrives again.
  */
 export class Refusals {
   readonly #bySequence = new BoundedMap<string, { readonly sequence: number; readonly atMs: number }>(REFUSALS_MAX);

@@ -7,14 +7,15 @@ import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } fr
 import { KIND } from './record-table.ts';
 
 /**
- * How long we wait for a record's writer to restamp it before we do, ms. The wait lets the record's latest version
- * reach us, which restamping an earlier version would overwrite.
+ * How long we wait for a record's writer to restamp it before we do, ms. We may hold an outdated version of the record,
+ * and restamping that would overwrite the latest one. The wait gives the latest version time to reach us.
  */
 const WRITER_FIRST_MS = 10_000;
 
 /**
- * Keeps a node's writes when its time jumps. A stamp from a wrong time would be refused by the others, or
- * lose against older writes, so such records are written again with the time at which they were made.
+ * Keeps a node's writes from being lost when its time jumps. A record with a wrong timestamp would be refused by other
+ * members, or would lose against older writes. So such records are written again, with the corrected time of the
+ * original write.
  *
  * The clock reports jumps whenever it is read. They are only noted then, and handled by repair().
  */
@@ -26,8 +27,8 @@ export class Restamper {
    */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
   /**
-   * Pending work for repair(): the size of the jump and, in `trusted`, the sequences after which our writes move
-   * forward with the jump, if any do.
+   * Pending work for repair(). `byMs` is the size of the jump. If `trusted` is set, our writes after the sequences in
+   * it were stamped with a wrong time, and their stamps move forward by the jump.
    */
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /**

@@ -43,9 +43,9 @@ export interface RestoredSnapshot {
 }
 
 /**
- * Makes the pieces of a snapshot. Coverage is written first and the records afterwards. So the file contains
- * every record that it claims to cover, or a newer one, even when the map changes while it is written. With
- * `keys` it has only the records of these keys, and claims nothing else.
+ * Makes the pieces of a snapshot. The coverage (which writes the store has seen, reconcile/port.ts) is written first,
+ * and the records afterwards. So even if the map changes meanwhile, the file contains every record that it claims to
+ * cover, or a newer one. With `keys` it has only the records of these keys, and claims nothing else.
  */
 export function* snapshotChunks(
   store: MapStore,
@@ -74,8 +74,8 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // Write the deletion history after the records, because a tombstone that was collected in the meantime is in neither
-  // of the other parts.
+  // Write the deletion history after the records. A tombstone that is collected while the snapshot is written may be
+  // missing from both the dormant tombstones and the records, and then only the history has its deletion.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
   // Early readers of this format do not know this frame, so it is omitted when it is empty.
@@ -115,8 +115,8 @@ export function restoreSnapshot(
 }
 
 /**
- * Checks the values of a snapshot against what a replica accepts. `totalBytes` is left out: overwrites by other members
- * can take a map beyond it, and its own snapshot must still open.
+ * Checks the values of a snapshot against what a replica accepts. `totalBytes` is not checked: overwrites by other
+ * members can take a map beyond that limit, and a snapshot of such a map must still be restorable.
  */
 function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
   const { values } = store.capacity;
