@@ -26,8 +26,9 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
 ];
 
 /**
- * Returns the layers of a node, given the encryption keys, which other members may change. A member with a zone has one
- * more layer. `secret`: random bytes that nobody else knows. `queue`: where events wait for the program.
+ * Returns the layers of a node. The first argument gives the layer `messages` access to the keyring, so that other
+ * members can rotate its keys. A member with a zone also gets the layer `zones`. `secret` holds random bytes for the
+ * cookies of the layer `leaves`. `queue` is where events wait for the program.
  */
 export function layersOf(
   { keyring, verifyIncoming, verifyOutgoing }: KeyAccess,

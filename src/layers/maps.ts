@@ -19,9 +19,10 @@ export interface MapsCommands {
 }
 
 /**
- * Carries the messages between the replicated maps of the members. The maps themselves are in the
- * application's thread, where they can be read without waiting. Messages are dropped until the command `open`
- * says that there is a map. Slice leaders pass new records on here, so a blocked program delays no other member.
+ * Carries the messages between the replicated maps of the members. The maps themselves are in the application's thread,
+ * where they can be read without waiting. Messages are dropped until the command `open` says that there is a map. When
+ * this member leads a slice of the ring, it forwards new records here, on the engine's thread, so that a blocked
+ * program does not delay other members.
  */
 export const maps: LayerKind<undefined> = {
   id: 1,

@@ -14,7 +14,7 @@ import {
 /** Maximum number of running averagings that this node has started itself. */
 export const AVERAGINGS_MAX = 16;
 /**
- * Maximum number of averagings of others in which a node takes part at the same time. Each costs every member
+ * A node takes part in at most this many averagings that other members have started. Each averaging costs every member
  * some packets per cycle, so one member must not be able to start many.
  */
 export const JOINED_MAX = 2;
@@ -50,10 +50,10 @@ export const averaging: LayerKind<undefined> = {
  * 1, and the variance falls to 1/(2 sqrt e) = 0.303 of its value. In the end all members have the value 1 /
  * size.
  *
- * Exchanges may overlap without changing the sum: the member that answers says by how much its value rose,
- * and the member that asked reduces its own value by this amount, whatever it is by then. A lost push does no
- * harm. A lost answer makes the sum wrong by this amount, so packet loss makes the estimate less exact
- * (`make papers PAPER=estimate` measures it).
+ * Exchanges may overlap without changing the sum. The answer to a push holds the amount by which the receiver's value
+ * rose, and the sender subtracts that amount from whatever value it has by then. A lost push does no harm. A lost
+ * answer makes the sum wrong by this amount, so packet loss makes the estimate less exact (`make papers PAPER=estimate`
+ * measures it).
  */
 class Averagings implements Layer {
   readonly #port: LayerPort;

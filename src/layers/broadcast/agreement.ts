@@ -16,7 +16,7 @@ export function ownList(nowMs: number, view: LayerView): Uint8Array {
   return bytesOf(`${keyOf(view.digest())}${isNew ? ' new' : ''}`);
 }
 
-/** Compares the lists of all members with ours. */
+/** Compares the member lists that all members have reported with our own. */
 export function agreementOf(nowMs: number, view: LayerView, tally: Tally): Agreement {
   const lately = view.digestsSince(nowMs - view.newsMs - DIGEST_AGE_MS)?.map(keyOf);
   const present = keyOf(view.digest());

@@ -15,8 +15,8 @@ const ENTRY_BYTES = 10;
 const SENDERS_MAX = 25;
 export const DIGEST_BYTES_MAX = SENDERS_MAX * ENTRY_BYTES;
 /**
- * The maximum age of a message that a digest lists, ms. Members remember messages for longer, so nobody requests one
- * that it already had.
+ * The maximum age of a message that a digest lists, ms. Members remember messages for longer than this. Otherwise a
+ * member could request a message that it has already received and forgotten.
  */
 const AGE_MS_MAX = 5000;
 const AGE_UNIT_MS = 100;
@@ -62,8 +62,8 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
 const TRANSFER_MS = 2000;
 
 /**
- * Distinguishes late messages from lost ones. On a slow link others have a part seconds before we do, and requesting
- * that part would load the link with a second copy.
+ * Distinguishes late messages from lost ones. On a slow link, we may get a part of a long message seconds after other
+ * members. Requesting that part meanwhile would put a second copy on the same slow link.
  */
 export class Transfers {
   /** The last message that arrived on a stream, by its sender's boot id. The latest comes last. */
@@ -80,7 +80,8 @@ export class Transfers {
 }
 
 /**
- * Ids of messages that another member has and we lack. What was sent before our start is not meant for us.
+ * Returns the ids of the messages that another member's digest lists and we lack. Messages that were sent before this
+ * node started are skipped, because they were not meant for it.
  */
 export function missingFrom(nowMs: number, digest: Uint8Array, messages: ReadonlyMap<string, Known>): string[] {
   const input = new ByteReader(digest);

@@ -32,8 +32,8 @@ const REQUESTS_MAX = 2;
 /** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
 const BELIEF = 0.75;
 /**
- * If we have asked this many members and none has answered, we wait SLOW_WAITS times longer, because they are unlikely
- * to be all dead.
+ * If we have sent the message to this many members and none has answered, we wait SLOW_WAITS times longer. A slow
+ * network is then more likely than all of them being dead.
  */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
@@ -50,11 +50,11 @@ const LATE = 0.5;
 const LATE_MS_MAX = 1000;
 /** The payload limit for a member without this layer: what its own broadcasts carry in a 1,400-byte packet. */
 const PLAIN_BYTES_MAX = 1384;
-/** The maximum number of members that may wait for our report. Few ask, as all members choose the same delegates. */
+/** The maximum number of members that may wait for our report. Few do, as all members choose the same delegates. */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
-/** Somebody who wants a report about our interval of this level. */
+/** A member, or our own program, that waits for our report on the interval of `level` that contains us. */
 interface Asker {
   /** The member that asks; undefined when it is our own program. */
   readonly from: MemberRef | undefined;
@@ -74,8 +74,9 @@ export interface ForwarderParts {
 }
 
 /**
- * Does one member's work for one broadcast message. It sends the message to one member in each part of its interval,
- * and waits for acks and reports. If none comes, it tries the next member of that part.
+ * Does one member's work for one broadcast message. It divides its interval of members (interval.ts) into smaller ones.
+ * In each of those, it sends the message to one member, the delegate, which forwards it to the rest. It then waits for
+ * the delegate's ack and report. If they do not come, it picks another delegate in the same interval.
  */
 export class Forwarder {
   readonly id: string;
@@ -101,8 +102,8 @@ export class Forwarder {
   #slowUntilMs: number | undefined;
   #unfinished = 0;
   /**
-   * Indexed by the level of the interval that was divided: the number of its tasks without a result, and the sum of the
-   * results so far. Most members divide no interval.
+   * The progress of each interval that we divided into tasks, indexed by its level. `open` counts the tasks without a
+   * result, and `sum` adds up the results so far. For most members the array stays empty.
    */
   readonly #divided: { open: number; sum: Tally }[] = [];
   /** When tick() is due. */
@@ -162,8 +163,8 @@ export class Forwarder {
   }
 
   /**
-   * Gives the whole message to one other member, which forwards it to all. So the sender of a long message sends each
-   * part once, and the members share the rest of the work.
+   * Sends the message to a single member, which forwards it to all others. This is used for the parts of a long
+   * message: the origin uploads each part only once, and the other members share the work of forwarding.
    */
   handOver(nowMs: number): void {
     this.#add(nowMs, [newTask({ level: 0, start: 0 }, 0)]);
@@ -239,7 +240,8 @@ export class Forwarder {
 
   /**
    * Frees everything but the message and its result, once the work is done. A forwarder is kept for seconds, and the
-   * garbage collector would have to move whatever it refers to. Late answers to streams are still measured.
+   * garbage collector would have to move whatever it refers to. A message sent over streams keeps its tasks, so that
+   * late answers still yield round-trip samples.
    */
   shrink(): void {
     this.#askers = this.#askers.filter(({ isReported }) => !isReported);
@@ -271,8 +273,9 @@ export class Forwarder {
   }
 
   /**
-   * Gives a task more time when our timers are late, because this machine is then busy, and perhaps the others are too.
-   * Without more time for an answer, each member would send to more and more others, and make all of them still slower.
+   * Extends a task's deadline when our timer fired late. A late timer means that this machine is busy, and other
+   * members may be busy too. Without the extension, each member would time out and try more and more delegates, which
+   * would add to the overload.
    */
   #postpones(nowMs: number, task: Task): boolean {
     const lateMs = nowMs - task.dueMs;
@@ -397,8 +400,9 @@ export class Forwarder {
   }
 
   /**
-   * The sender's list of silent members applies to this message only. Otherwise one malicious member could make us
-   * avoid all others, for everybody's messages.
+   * True when we, or the sender of this message, have found the member at this position silent. The sender's list is
+   * trusted for this message only. If we kept it, one malicious member could make us avoid any member in all
+   * broadcasts.
    */
   #isSilent(nowMs: number, position: number): boolean {
     return this.#parts.silence.has(nowMs, position) || this.#message.avoided.includes(position);
@@ -543,8 +547,8 @@ export class Forwarder {
   }
 
   /**
-   * The task that a member's answer belongs to, even if the task has been given to another member meanwhile. The answer
-   * to a stream counts even after the task has ended, because nothing else shows how slow the link is.
+   * Finds the task that a member's answer belongs to, even if another delegate has taken the task over. For a message
+   * sent over a stream it also finds finished tasks, because a late answer is our only measure of how slow the link is.
    */
   #taskOf(from: MemberRef, level: number): Task | undefined {
     return this.#tasks.findLast(({ single, interval, asked, isDone }) => {

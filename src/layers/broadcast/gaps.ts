@@ -20,8 +20,8 @@ interface Repair {
 }
 
 /**
- * Requests the missing messages that later ordered messages wait for. Nobody retransmits what was sent while this
- * member counted as dead, and digests list only the latest messages.
+ * Requests the missing messages that hold up later ordered messages. The other repair mechanisms can leave such gaps:
+ * nobody retransmits what was sent while this member was considered dead, and digests list only the latest messages.
  */
 export class GapRepair {
   readonly #port: LayerPort;
@@ -68,8 +68,8 @@ export class GapRepair {
   }
 
   /**
-   * Requests the missing messages from the latest backwards, because the age of a message is known only from its
-   * successor.
+   * Requests the missing messages, the latest first. That order is needed because we learn the age of a missing message
+   * only from the message that follows it.
    */
   #request(nowMs: number, bootId: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
     const missing: string[] = [];

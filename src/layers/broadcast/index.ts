@@ -23,7 +23,7 @@ export const BROADCASTS_MAX = 4096;
 export const BROADCAST_BYTES_MAX = 64 * 1024 * 1024;
 /** After this time, members that have not answered count as silent, and the message is forgotten. */
 export const BROADCAST_MS = 10_000;
-/** The limit on bytes per second that we send on request: messages that members lack, and long reports. */
+/** The rate limit for data that other members request from us (missed messages and long reports), bytes per second. */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
 /** The minimum interval between two scans for old messages, ms. */
@@ -82,8 +82,8 @@ export class Broadcast implements Layer {
   readonly #port: LayerPort;
   readonly #parts: ForwarderParts;
   /**
-   * The forwarders, by message id. They are not sorted by age, because a message that is resent to us is older than
-   * some that arrived before it.
+   * The forwarders, by message id. The map is in order of arrival, not of age: a resent message can be older than
+   * messages that arrived before it.
    */
   readonly #forwarders = new Map<string, Forwarder>();
   /** The forwarders with work left to do. */
@@ -278,7 +278,8 @@ export class Broadcast implements Layer {
       this.#plan(known);
     }
     this.#wakeAt(this.#backlog.dueMs);
-    // Send in the next tick, because the engine would count anything sent here as an answer to this message.
+    // Send our own queued messages in the next tick. The engine would count anything sent here as an answer to the
+    // received message, and the number of such answers is limited (`limits.answers`).
     if (this.#outgoing.hasWaiting) this.#wakeAt(nowMs);
     this.#wakeAt(this.#receiver.dueMs);
   }
@@ -311,8 +312,8 @@ export class Broadcast implements Layer {
   }
 
   /**
-   * Requests the messages that the digest in a probe ack shows to be missing. Member lists differ at times, so a
-   * message may have missed this member.
+   * Requests the messages that the digest in a probe ack shows to be missing. A message can miss this member when a
+   * forwarder's member list does not contain it yet.
    */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
     for (const id of missingFrom(nowMs, digest, this.#forwarders))
@@ -340,7 +341,8 @@ export class Broadcast implements Layer {
   }
 
   #forgetOld(nowMs: number): void {
-    // Drop the iterator, because one that does not advance retains every hash table that its Set has outgrown.
+    // Drop the iterator to free memory. While it does not advance, it retains every hash table that its Set has
+    // outgrown.
     this.#evictions = undefined;
     this.#forgetMs = Number.POSITIVE_INFINITY;
     for (const forwarder of this.#forwarders.values()) {

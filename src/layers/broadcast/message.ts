@@ -18,8 +18,8 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  *   request  3 | id (8 bytes) | level           "Have all reported to you?"
  *   want     4 | id (8 bytes) | level           "I lack this message"
  *
- * - A member with a zone has the first 9 bits of the zone's hash (FNV-1a, mixed as for the ring) in front of its ring
- *   position, which loses its last 9.
+ * - The position of a member with a zone is the first 9 bits of the zone's hash (FNV-1a, mixed as for the ring),
+ *   followed by the first 23 bits of its ring position.
  * - Parts, and all that does not fit in a packet, go by stream and are never compressed. The request whether a member
  *   has all parts has the message's id as its text.
  * - A batch (wire/batch.ts) is the data of a message with its flag. It goes only to members that announce MESSAGING_BIT.

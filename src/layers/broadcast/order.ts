@@ -4,7 +4,7 @@ import { AGO_MS_MAX, type Place } from './message.ts';
 
 /** A message waits this long for an earlier one of the same sender. */
 export const ORDER_MS = 5000;
-/** The wait for a message that may have been sent before its sender knew this member, ms. */
+/** The shorter wait for an earlier message that may never come, because its sender did not know us yet, ms. */
 export const JOIN_ORDER_MS = 1000;
 /** The maximum number of messages that wait at the same time, and their maximum total size in bytes. */
 export const ORDERED_MAX = 1024;

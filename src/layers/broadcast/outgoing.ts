@@ -52,9 +52,9 @@ export class Outgoing {
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   /**
-   * The batches on streams that do not count as sent yet. The program may exit as soon as its messages count as sent,
-   * and without batching its short messages would be on the wire by then. So a batch counts as sent only when it is
-   * acknowledged, or when its ack is overdue.
+   * The batches on streams whose messages have not been reported to the program as sent. A program may exit as soon as
+   * its messages are reported as sent. A short message in a packet is on the wire by then, but a batch on a stream may
+   * not be. So a batch is reported as sent only when it is acknowledged, or when its ack is overdue.
    */
   readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
@@ -73,9 +73,7 @@ export class Outgoing {
     return this.#packetWindow.size;
   }
 
-  /**
-   * The size limit of a batch. It may be as long as a part, and longer only when the network has shown that it is fast.
-   */
+  /** The size limit of a batch, bytes. It is the size of a part, and grows with the stream window on a fast network. */
   get batchBytesMax(): number {
     return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
   }
@@ -101,7 +99,8 @@ export class Outgoing {
     const data = encodeRequest(request);
     const timeMs = Math.min(timeoutMs, REPORT_MS);
     this.#byPacket.push(() => {
-      // Requests have random ids, because digests describe the ids of messages as a range without gaps.
+      // Give a request a random id instead of the next counter value. Digests describe a sender's messages as a
+      // contiguous range of ids and leave requests out, so a request must not use up an id in that range.
       const id = idOf(this.#port.random(), this.#port.random());
       this.#begin({ id, data, wantsReport: true, isRequest: true, timeMs }, finished);
       return true;

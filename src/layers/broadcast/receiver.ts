@@ -31,7 +31,8 @@ export interface ProgramQueue {
 /** The minimum interval between two progress reports to the program about one message, ms. */
 const PROGRESS_MS = 100;
 /**
- * Number of scatter-gather request ids kept for deduplication, since a duplicate may arrive after the tree forgot it.
+ * The number of scatter-gather request ids that are kept for deduplication. A duplicate may arrive after the request's
+ * Forwarder has been discarded.
  */
 export const REQUEST_IDS_MAX = 65_536;
 

@@ -3,8 +3,9 @@ import { ByteWriter } from '../byte-writer.ts';
 import type { Combination } from './combine.ts';
 
 /**
- * The kinds of request over the tree: one for the program, the member list, or whether all parts of a message have
- * arrived. The engine's thread answers the last two.
+ * The kinds of request that travel over the tree. `program` is for the program's handler, `members` asks for a digest
+ * of the member list, and `message` asks whether all parts of a long message have arrived. The engine's thread answers
+ * the last two.
  */
 export const ASKED = { program: 0, members: 1, message: 2 } as const;
 

@@ -2,7 +2,7 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { AVOIDED_MAX } from './message.ts';
 
-/** How long a member that did not answer is not asked to pass messages on, ms. */
+/** After a member has failed to answer, it is not chosen to forward messages for this long, ms. */
 const AVOIDED_MS = 5000;
 const POSITIONS_MAX = 1024;
 /**
@@ -33,8 +33,8 @@ export class Silence {
   }
 
   /**
-   * Until when to wait for the ack to a message that was sent at `sentMs`. A burst of messages waits for a dead member
-   * only once.
+   * Returns how long to wait for the ack to a message sent at `sentMs`, as a deadline. A member that was just reported
+   * as silent gets no new grace period, so that a dead member delays a burst of messages only once.
    */
   graceUntilMs(member: MemberRef, sentMs: number): number {
     const hadGrace = sentMs - (this.#reportedMs.get(member) ?? Number.NEGATIVE_INFINITY) < GRACE_MS;

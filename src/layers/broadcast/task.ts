@@ -38,8 +38,8 @@ export interface Task {
   /** Nothing is left to do. */
   isDone: boolean;
   /**
-   * True when these members were reported as silent at once, because nobody reaches their zone. The message is sent all
-   * the same: the link may be back.
+   * True when the task's members were reported as silent without waiting, because their zone is unreachable. The
+   * message is still sent to them, in case the zone has become reachable again.
    */
   isWrittenOff: boolean;
 }

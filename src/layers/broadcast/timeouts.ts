@@ -44,8 +44,9 @@ export class Timeouts {
   }
 
   /**
-   * True when a member is still processing the messages ahead of the one that was sent at `sentMs`: it has answered one
-   * of them since `sinceMs`, and no later one. A retransmission would only lengthen its queue.
+   * True when the message sent at `sentMs` is probably still queued at the member, so that a retransmission would only
+   * lengthen the queue. That is the case when the member has answered an earlier message since `sinceMs`, and has not
+   * answered any later message.
    */
   isQueued(member: MemberRef, sentMs: number, sinceMs: number): boolean {
     const last = this.#progress.get(member);

@@ -1,8 +1,8 @@
 import { PART_BYTES } from './part.ts';
 
 /**
- * The window on a fast network, in unconfirmed packets. Their acks fit the default receive buffer of Linux, and a
- * receiver processes that many within one heartbeat interval.
+ * The window on a fast network, in unconfirmed packets. The acks for this many packets fit into Linux's default receive
+ * buffer, and a receiver can process this many packets within one heartbeat interval.
  */
 const PACKETS_MIN = 512;
 /** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
@@ -11,7 +11,8 @@ const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
 const MESSAGE_PACKETS_MIN = 8;
 /**
- * A request stops counting against the window after this time, ms: by then it waits for programs, not for the network.
+ * A request stops counting against the window after this time, ms. By then it has been delivered, and is only waiting
+ * for the members' programs to answer.
  */
 const REQUEST_MS = 500;
 
@@ -74,13 +75,14 @@ export class PacketWindow {
 const PARTS_FIRST = 2;
 export const PARTS_MAX = 8;
 /**
- * A message counts as at least this many bytes, so that the number of streams stays below a receiver's limit per host.
+ * A message counts as at least this many bytes against the window. Otherwise many short messages could open more
+ * streams than a receiver accepts from one host.
  */
 const MESSAGE_BYTES_MIN = 20 * 1024;
 /** The window grows while parts reach all members faster than this, and shrinks when they are slower, ms. */
 const FAST_MS = 1500;
 const SLOW_MS = 3000;
-/** A part waits this long for a silent member even on an idle link, ms. */
+/** The delay that a silent member adds to a part even on an idle link, ms. It is subtracted from the measured time. */
 const SILENT_MS = 3500;
 
 /**

@@ -16,8 +16,8 @@ export const COORDINATES_MAX = 16_384;
 /** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
 /**
- * The number of round trips that suffices while all members answer within NEAR_S, because there are then no distances
- * to learn.
+ * Our coordinate counts as converged after only this many round trips if all members answer within NEAR_S, because
+ * there are then no distances to learn.
  */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
@@ -32,8 +32,8 @@ interface Place {
 }
 
 /**
- * Distances from this node to other members. They go to another thread, and two lists are copied much faster
- * than pairs.
+ * Distances from this node to other members. They are stored as two parallel arrays, which are much faster to copy to
+ * another thread than an array of pairs.
  */
 export interface Distances {
   readonly names: readonly string[];

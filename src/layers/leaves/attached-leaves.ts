@@ -41,7 +41,7 @@ export interface AttachedLeaf {
   /** Random ids of the leaf's process, and of its attempt to attach. */
   readonly bootId: number;
   readonly attempt: number;
-  /** The log number up to which the leaf has received the broadcasts from other core members. */
+  /** The leaf already has the broadcasts up to this number of our UpdateLog, from its other core members. */
   readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
@@ -274,7 +274,7 @@ export class AttachedLeaves {
     // Send only new broadcasts from now on. The leaf learns of earlier ones from the ids in the pulses (our answers to
     // its heartbeats).
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
-    // Never reset the flag, because an earlier heartbeat may arrive after this one.
+    // Never clear the flag: a heartbeat without it may be an older one that was reordered.
     leaf.isEager ||= isEager;
     let position = this.#log.last;
     const ids: number[] = [];
@@ -321,7 +321,8 @@ export class AttachedLeaves {
   }
 
   #sweep(nowMs: number): void {
-    // When the timer is late, this process was busy, and heartbeats may wait in the socket.
+    // Skip one check of the leases when the timer is late. This process was busy, so the leaves' heartbeats may still
+    // be waiting in the socket.
     const isLate = !this.#wasLate && nowMs - this.#sweepMs > SWEEP_MS;
     this.#wasLate = isLate;
     for (const leaf of isLate ? [] : this.#bySession.values())

@@ -51,8 +51,8 @@ export interface ChannelPort {
 }
 
 /**
- * Carries frames between a leaf and one of its core members. A frame arrives, or the sender learns that it did not. The
- * channel uses only packets, because nobody can open a stream to a leaf behind a router.
+ * Carries frames between a leaf and one of its core members. Either a frame is acknowledged, or the sender is told that
+ * it was given up. The channel uses only packets, because nobody can open a stream to a leaf behind a NAT.
  */
 export class LeafChannel {
   readonly #session: number;

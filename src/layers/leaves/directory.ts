@@ -7,7 +7,10 @@ import { CORE, textField } from './message.ts';
 
 /** The maximum number of leaves in this member's part of the directory. */
 export const RECORDS_MAX = 262_144;
-/** Intervals at which a core member announces its leaves again, ms: soon in case of packet loss, and then rarely. */
+/**
+ * The delays before a core member announces a leaf again, ms. The first repeat comes soon, in case the announcement was
+ * lost. The later ones only keep the entry from expiring.
+ */
 const REPEAT_SOON_MS = 2000;
 const REPEAT_MS = 30_000;
 /** An entry that was not announced again for this long is forgotten, ms. */
@@ -27,8 +30,9 @@ interface Own {
 }
 
 /**
- * The directory of leaves. For each leaf, one core member records which core members the leaf is attached to. That
- * member is chosen by rendezvous hashing, as in `cluster.owners()`. So only a few members hear of each leaf.
+ * The directory of leaves. Each leaf has one entry, which lists the core members that the leaf is attached to. The
+ * member that keeps the entry is chosen by rendezvous hashing, as in `cluster.owners()`. So only a few members hear of
+ * each leaf.
  */
 export class Directory {
   readonly #port: LayerPort;

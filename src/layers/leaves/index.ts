@@ -67,14 +67,14 @@ export interface LeavesCommands {
 
 /**
  * The layer with which a core member serves leaves, which are nodes that hold no member list (docs/leaves.md). A leaf
- * attaches to two core members, which pass broadcasts on to it and do on its behalf whatever needs the member list. Its
- * commands are `send`, `find`, `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A
- * request of a leaf for the program comes as an event: its number (f64), then the request.
+ * attaches to two core members. They relay broadcasts to it, and act on its behalf wherever the member list is needed.
+ * The layer's commands are `send`, `find`, `count`, `answer`, `asker` and `gone`; `gone` answers when a session has
+ * ended. A leaf's request reaches the program as an event: the request's number (f64), then the request.
  */
 export const leaves: LayerKind<LeavesOptions | undefined> = {
   id: LEAVES_LAYER,
   name: 'leaves',
-  // All leaves together count as one member.
+  // For these rate limits, all leaves together count as one member.
   limits: { bodyBytes: 80_000, perSecond: 100_000, answers: 64, takesStrangers: true },
   create: (port, options) => new Leaves(port, options?.secret),
 };

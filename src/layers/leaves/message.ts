@@ -26,8 +26,9 @@ export const LEAVES_LAYER = 7;
  * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
  * has received. An id takes two words, and a part has at most 1,200 bytes.
  *
- * A hello without the right cookie is answered with the cookie, which depends on the address. Once a leaf has asked for
- * all broadcasts, it gets them until the session ends, because heartbeats may overtake each other.
+ * A hello without the right cookie is answered with the cookie, which depends on the leaf's address. Once a heartbeat
+ * has asked for all broadcasts, the leaf gets them until the session ends. A heartbeat without that flag does not
+ * cancel this, because heartbeats may be reordered.
  */
 export const LEAF_MESSAGE = {
   hello: 0,
@@ -175,7 +176,8 @@ export const SUBJECT = {
 /** What became of a message. When several routes fail, the highest value counts. */
 export const DELIVERY = {
   /**
-   * The reply of a member that does not support ids: it takes the empty name for the receiver, and does not find it.
+   * The reply of an older member that does not support message ids. It reads the leading empty name as the receiver,
+   * and reports that there is no such receiver.
    */
   withoutIds: 0,
   arrived: 1,

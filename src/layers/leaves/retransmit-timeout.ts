@@ -11,8 +11,9 @@ export class RetransmitTimeout {
   #doubtfulMs = 0;
 
   /**
-   * Records a round-trip time, measured from the first transmission. If there was a retransmission, the first
-   * transmission may have been lost, so the sample counts only if a second answer arrives.
+   * Records a round-trip time, measured from the first transmission. After a retransmission, the sample is too long if
+   * the first transmission was lost. It therefore counts only if a second answer arrives, which proves that both
+   * transmissions got through.
    */
   note(ms: number, isRepeated: boolean): void {
     if (isRepeated) this.#doubtfulMs = ms;

@@ -28,8 +28,8 @@ export interface LoggedUpdate {
 export class UpdateLog {
   readonly #updates = new Fifo<LoggedUpdate>();
   /**
-   * The log numbers of the broadcasts by their ids, up to the number `#indexed`. It is filled on demand, because most
-   * members have no leaves.
+   * An index from a broadcast's id to its log number. It covers the log up to `#indexed`, and is extended on demand,
+   * because most members have no leaves.
    */
   readonly #numbers = new Map<string, number>();
   #indexed = 0;

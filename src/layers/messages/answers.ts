@@ -12,8 +12,8 @@ export const REQUESTS_RESERVED = 256;
 export const REPLIES_MAX = 16_384;
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * The time that a caller needs to send its request to 10,000 members, ms. It is added to the caller's timeout, which
- * starts only with its last request.
+ * A reply is kept this much longer than the caller's timeout, ms. That timeout starts only when the caller has sent its
+ * last request, and sending to 10,000 members takes this long.
  */
 const SENDING_MS = 5000;
 
@@ -24,8 +24,8 @@ interface Open {
   /** After this time nobody waits for the answer. */
   readonly endMs: number;
   /**
-   * True once the request was passed to the program. It stays false while we do not know the asking member, which has
-   * just joined.
+   * True once the request was passed to the program. It stays false while the asking member is not in our member table,
+   * which happens just after it has joined.
    */
   isEmitted: boolean;
 }

@@ -4,9 +4,9 @@ import type { MemberRef } from '../../protocol/layer.ts';
 const WAIT_MS = 1000;
 
 /**
- * Remembers which members have asked for our clock. A member delivers our envelopes only after it has asked. If a
- * program sent an envelope and stopped its node at once, the envelope would be lost. So send() over a stream waits
- * here.
+ * Remembers which members have asked for our clock. A member holds our envelopes until we have answered that request
+ * (replay protection, senders.ts). If a program sent an envelope and stopped its node at once, nobody would answer, and
+ * the envelope would be lost. So send() over a stream waits here until the receiver has asked.
  */
 export class FirstContacts {
   readonly #known = new WeakSet<MemberRef>();

@@ -65,8 +65,8 @@ export class KeySteps {
   }
 
   /**
-   * Tracks failed members here, because the member table forgets a failed member long before the reconnect attempts
-   * end.
+   * Records which members have failed. The member table cannot provide this: it forgets a failed member long before we
+   * stop trying to reconnect to it, and until then the member may come back with its old keys.
    */
   noteMember(nowMs: number, name: string, change: MemberChange): void {
     this.#failedMs.delete(name);
@@ -96,7 +96,7 @@ export class KeySteps {
     // After the last step the member is ready for the next change.
     this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
     this.#untilMs = nowMs + ROTATION_MS;
-    // Members that are still missing have only old keys, so they cannot come back.
+    // Forget the failed members: they have only old keys, so they cannot come back.
     if (step === KEY_STEP.keep) this.#failedMs.clear();
     return this.isSavedByProgram ? undefined : outcomeOf(OUTCOME.answer, new Uint8Array(0));
   }

@@ -16,8 +16,8 @@ const NOTICE_MS = 10_000;
 interface SendOptions {
   readonly data?: Uint8Array;
   /**
-   * The sender at the address to which we answer. We can reach it through this reference even if it is no longer a
-   * member.
+   * The sender of the packet that we are answering. This reference holds its address, so the answer reaches it even if
+   * it is no longer a member.
    */
   readonly by?: MemberRef;
   readonly isReliable?: boolean;
@@ -48,9 +48,10 @@ export interface MessagesCommands {
 }
 
 /**
- * Messages of programs to single members: those of send(), which an observer cannot replay, and requests, which each
- * member answers. Its commands are `ask`, `answer`, `sendTopic`, `declaredDead` and `savesKeys`. A request of another
- * member comes as an event with its id (f64), its subject (u8) and the data.
+ * Carries a program's messages to single members. There are two kinds: messages of send(), which this layer protects
+ * against replay, and requests, which the receiver answers. Its commands are `ask`, `answer`, `sendTopic`,
+ * `declaredDead` and `savesKeys`. Another member's request reaches the program as an event with its id (f64), its
+ * subject (u8) and the data.
  */
 export const messages: LayerKind<KeyAccess | undefined> = {
   id: 3,

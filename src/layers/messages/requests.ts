@@ -2,8 +2,9 @@ import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
 /**
- * The subject of a request. The engine's thread answers requests about keys, and confirms the notice that the asker had
- * declared this member dead. All requests except those about keys go to the application's thread.
+ * The subject of a request. Requests about `keys` are handled on the engine's thread, and all others are passed to the
+ * application's thread. `declaredDead` tells this member that the sender had declared it dead; the engine acknowledges
+ * that notice itself.
  */
 export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
 
@@ -60,7 +61,10 @@ interface Ask {
   readonly id: number;
   /** The encoded request. */
   readonly data: Uint8Array;
-  /** Members whose answer is missing, each with the process that we asked; undefined while we do not know it. */
+  /**
+   * The members that have not answered yet, by name. The value identifies the process that we asked, so that a restart
+   * is noticed. It is undefined while the member is not in our table.
+   */
   readonly waiting: Map<string, MemberRef | undefined>;
   readonly silent: string[];
   readonly answers: MemberAnswer[];
@@ -93,7 +97,7 @@ export class Asker {
   #next = 0;
   /** Sent requests that will be repeated, in the order of dueMs. */
   #repeats: OpenRequest[] = [];
-  /** When to look for members that are gone. */
+  /** When to check whether any member that we wait for has failed, left or restarted. */
   #goneDueMs: number | undefined;
   dueMs: number | undefined;
 

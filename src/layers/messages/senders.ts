@@ -54,11 +54,12 @@ export interface SendersPort {
  * Replay protection for envelopes. An envelope is accepted if it was sent within the last minute and its id has not
  * arrived before.
  *
- * Clocks of machines are often wrong, and they may be set back. So the time in an envelope is that of a special clock,
- * which starts at a random number whenever the sender's process starts. The receiver asks the sender for this clock: at
- * the first envelope, and when an envelope seems to be old or to come from the future. The envelope waits for the
- * answer. So a restart of either side loses no envelopes, and envelopes from or to a previous process are refused. An
- * observer cannot replay the answer either, because it has the id of one request.
+ * Clocks of machines are often wrong, and they may be set back. So an envelope's timestamp comes from a separate clock,
+ * which starts at a random number whenever the sender's process starts. The receiver asks the sender for that clock's
+ * value when the first envelope arrives, and whenever an envelope seems too old or seems to come from the future. It
+ * holds the envelope until the sender has answered. So a restart of either side loses no envelopes, and envelopes from
+ * or to a previous process are refused. The clock answer cannot be replayed either, because it must carry the random id
+ * of the receiver's request.
  */
 export class Senders {
   readonly #port: SendersPort;

@@ -69,8 +69,8 @@ export interface AgedUpdate {
 type SpreadRequest = ReportRequest & { readonly news: AgedUpdate };
 
 /**
- * The answer of the command `spread`. It has two lists, because they are sent to another thread, and pairs
- * would take much longer.
+ * The answer of the command `spread`. Names and times are parallel arrays, which are much faster to copy to another
+ * thread than an array of pairs.
  */
 export interface Arrivals {
   /** The members that have received the update, including this member, in the order of arrival. */
@@ -188,8 +188,8 @@ class Reports implements Layer {
         if (values[0] === NOT_HEARD) unaware.push(name);
         else heard.push({ name, atMs: atMs - values[0] });
       }
-      // The times are only estimates, based on round trips. But no member can have known before the member that the
-      // update is about, or that sent it.
+      // The times are estimated from round trips, so they can be too early. Clamp them to the time at the update's
+      // origin (the member `about`), because no member can have known the update before it.
       const sentMs = heard.find(({ name }) => name === about)?.atMs ?? Number.NEGATIVE_INFINITY;
       for (const each of heard) each.atMs = Math.max(each.atMs, sentMs);
       heard.sort((a, b) => a.atMs - b.atMs || Number(b.name === about) - Number(a.name === about));

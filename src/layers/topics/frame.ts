@@ -27,8 +27,9 @@ export function parseFrame(bytes: Uint8Array): TopicFrame | undefined {
 }
 
 /**
- * An event of the layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
- * of `tree` is a request or progress event, as in the layer `broadcast`. The other two carry a frame.
+ * An event of this layer has one of two forms. A broadcast is passed on as its frame, which avoids a copy. Any other
+ * event is `0 | kind u8 | body`. For the kind `tree`, the body is a request or progress event, as in the layer
+ * `broadcast`. For `packet` and `stream`, the body is a frame.
  */
 const EVENT_KINDS = ['tree', 'packet', 'stream'] as const;
 type EventKind = (typeof EVENT_KINDS)[number];

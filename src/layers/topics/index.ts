@@ -7,7 +7,10 @@ import type { ProgramQueue } from '../broadcast/receiver.ts';
 import type { AnyCommand, Command } from '../command.ts';
 import { encodeTopicEvent, isFrame } from './frame.ts';
 
-/** Number of broadcast ids kept for deduplication, since a duplicate may arrive after the tree forgot it. */
+/**
+ * The number of broadcast ids that are kept for deduplication. A duplicate may arrive after the message's Forwarder has
+ * been discarded.
+ */
 export const TOPIC_IDS_MAX = 16_384;
 /** The size of this layer's digest on an ack: ten entries. The rest of the ack is left to the layers of programs. */
 const DIGEST_BYTES = 100;
@@ -83,8 +86,8 @@ class Topics implements Layer {
   #open(): Layer {
     if (this.#tree) return this.#tree;
     const { view } = this.#port;
-    // Shorten the ordering wait after a join. Otherwise a member that joins during a stream of messages would hold them
-    // all for the full timeout.
+    // Shorten the ordering wait after a join. A new member never gets the ordered messages that were sent before the
+    // sender knew it, and would otherwise hold all later ones for the full timeout.
     const ordered = new OrderedReceiver((sentMs) => sentMs < view.membersChangedMs + view.newsMs);
     this.#tree = new Broadcast(treePortOf(this.#port), this.#queue, ordered);
     return this.#tree;

@@ -44,9 +44,9 @@ export interface ZonesCommands {
 }
 
 /**
- * The layer with which the relays of each zone monitor the other zones, and exchange member lists when these differ
- * (protocol §27). All members of a zone hear when another zone can no longer be reached. Members with this layer have a
- * zone.
+ * Monitors the other zones (protocol §27). The relays of a zone, which are its three oldest members, exchange
+ * heartbeats with the relays of other zones, and exchange member lists when the lists differ. All members of a zone are
+ * told when another zone becomes unreachable. Only members that have a zone run this layer.
  *
  * For statistics a member asks its three relays, sums their bytes, and takes the shortest round trip and lag. A new
  * member asks once, to learn which zones are lost.
@@ -93,15 +93,16 @@ class ZoneWatch implements Layer {
     }
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#links) {
-      // A lost zone is kept so that the program learns of its return, but only within a limit, because zones can be
-      // spoofed.
+      // Keep a lost zone even when it has no members left, so that the program learns of its return. Do so only up to
+      // ZONE_LINKS_MAX zones, because zones can be spoofed.
       const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;
       if (zone === own || others.includes(zone) || !isOver) continue;
       this.#links.delete(zone);
       this.#zones.lost.delete(zone);
     }
     if (rank >= 0 && !this.#wasRelay) {
-      // A new relay has heard from nobody yet, and the relay that it replaces may have died with unsent updates.
+      // We have just become a relay. Restart the silence timers, because we have had no heartbeats so far. Exchange
+      // member lists soon, because the previous relay may have died with unsent updates.
       for (const zone of [own, ...others]) {
         const link = this.#linkTo(nowMs, zone);
         link.onConfirmed(nowMs);
@@ -187,7 +188,8 @@ class ZoneWatch implements Layer {
     if (zone !== this.#zones.own || this.#zones.relays(message.zone).length === 0) return;
     const link = this.#linkTo(nowMs, message.zone);
     const wasLost = link.isLost;
-    // A new relay may not know the current link epoch.
+    // Gossip the epoch if it is new. A relay also answers an outdated epoch with the current one, because the sender
+    // may be a new relay that does not know it yet.
     if (link.acceptEpoch(nowMs, message.linkEpoch) || (this.#wasRelay && message.linkEpoch < link.linkEpoch))
       this.#notify(message.zone, link, wasLost);
   }

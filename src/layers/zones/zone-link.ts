@@ -14,7 +14,10 @@ const HURRIED_MS = 400;
 const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
-/** The largest accepted jump of the link epoch. It is limited so that a forged epoch can be superseded. */
+/**
+ * The largest accepted jump of the link epoch. Without a limit, a forged epoch could be so high that no later epoch
+ * could supersede it.
+ */
 const LEAP_MAX = 16;
 
 /** Byte rates are averaged over this many seconds. */
@@ -103,8 +106,8 @@ export class ZoneLink {
   }
 
   /**
-   * Returns the member with which to exchange lists now, if any. `rank` is our rank among the relays. Each further
-   * relay waits a little longer, and usually finds nothing left to do.
+   * Returns the member with which to exchange lists now, if any. `rank` is our rank among the relays. A relay of higher
+   * rank waits longer, so usually an earlier relay has already removed the difference.
    */
   dueExchange(nowMs: number, rank: number): MemberRef | undefined {
     if (this.#differsMs === undefined) return undefined;
