@@ -35,8 +35,8 @@ import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
 /**
- * After its leave the agent keeps answering for this long, so that members which hear of the leave late do not suspect
- * it first, ms.
+ * How long the agent keeps answering probes after it has announced its leave, ms. Otherwise a member that hears of the
+ * leave late would suspect the agent first.
  */
 const LINGER_MS = 300;
 /** The part of the time for leaving that is reserved for closing sockets, ms. */
@@ -215,7 +215,8 @@ export class Agent implements AgentContext {
       );
     const page = addresses.find((one) => one.startsWith('http'));
     log.info({ server: kind, reason }, page ? `dashboard: ${page}` : 'there is no dashboard, because http is "off"');
-    // Check for a refusal: the members of a Serf pool that refuses this agent still appear in the agent's member list.
+    // If the join was refused, do not report it as a success. The member count cannot show a refusal, because the
+    // members of a Serf pool that refuses this agent still appear in the agent's member list.
     if (log.recent('warn').some(({ code }) => code === 'HEARSAY_JOIN_REFUSED')) return;
     const others = cluster.members().length - 1;
     const found = `${others} other ${others === 1 ? 'member' : 'members'}`;

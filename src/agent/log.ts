@@ -5,8 +5,8 @@ import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
 /**
- * Maximum number of log lines about members with the same message per second. When thousands join at once, the rest are
- * only counted.
+ * Maximum number of log lines per second that have the same message and are about a member. Further lines are only
+ * counted, so that a join burst of thousands does not flood the log.
  */
 const ALIKE_MAX = 20;
 const ALIKE_MS = 1000;
@@ -51,7 +51,10 @@ export class AgentLogbook implements AgentLog {
     this.#write('error', fields, msg);
   }
 
-  /** The logger for the agent's Cluster. The agent logs its own messages for its start and its own join. */
+  /**
+   * The logger for the agent's Cluster. The Cluster's lines about its own start and join are lowered to debug, because
+   * the agent logs these events itself.
+   */
   ofCluster(): Logger {
     const write = (level: LogLevel) => (fields: object, msg: string) => {
       const { backend, member, cluster } = fields as Fields;

@@ -29,7 +29,8 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   process.stderr.on('error', () => undefined);
   const code = await live(agents, setup, isDev, ending.signal);
   if (code === 0 && ending.signal.aborted && hasLookups()) {
-    // End by the signal's default action, because nothing else ends a process during a DNS lookup.
+    // process.exit() would wait for the running DNS lookup (see watchLookups()). So remove our handler and send SIGTERM
+    // to ourselves, whose default action ends the process at once.
     process.removeAllListeners('SIGTERM');
     process.kill(process.pid, 'SIGTERM');
   }

@@ -23,7 +23,7 @@ export class ShardHealth {
   onEvent: ((event: ShardEvent) => void) | undefined;
   readonly #cluster: Cluster;
   readonly #clock: Clock;
-  /** The open shards of each host when it last replied, by the name of the shards. */
+  /** For each set of shards, by name: how many shards each host had open when it last replied. */
   #held = new Map<string, ReadonlyMap<string, number>>();
   #dueMs = 0;
 

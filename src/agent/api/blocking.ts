@@ -13,8 +13,8 @@ const QUIET_MS = 100;
 export const QUERIES_KEPT = 4096;
 
 /**
- * A terminator that is appended to a subject, so that a prefix match finds only that exact subject. If a key contains
- * this character, the worst result is a needless read.
+ * A terminator that is appended to a subject, so that a prefix match finds only that exact subject. If a KV key
+ * contains this character, the worst result is that an unchanged answer is read again.
  */
 const END = '\0';
 
@@ -120,7 +120,10 @@ export class BlockingQueries {
     return known;
   }
 
-  /** Evicts the least recently used topics. It checks only a few, because all of them may have waiting clients. */
+  /**
+   * Evicts the least recently used topic that has no waiting clients. It checks only a few topics, because all of them
+   * may have waiting clients, and a full scan on each request would be too slow.
+   */
   #forgetOldest(): void {
     for (const [name, topic] of [...take(this.#topics, 4)]) {
       this.#topics.delete(name);
@@ -145,8 +148,9 @@ export class BlockingQueries {
     topic.body = body;
     topic.index = Math.max(topic.index + 1, own ?? this.#clock.wallMs());
     topic.otherIndex = own;
-    // Accept the answer's own index only if it has grown with the answer. Otherwise a client with the old answer would
-    // miss the change.
+    // A client may also send back `own`, the index that indexOf() derives from the answer. Treat that as up to date
+    // only if it has grown with this change. Otherwise a client with the old answer would send the same value, and miss
+    // the change.
     topic.accepted = own !== undefined && own > before ? [topic.index, own] : [topic.index];
     for (const wake of [...topic.waiting]) wake();
   }

@@ -73,7 +73,10 @@ export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
   ];
 }
 
-/** Opens maps on demand, and keeps only those that another member has: a misspelt name must not create one. */
+/**
+ * Opens maps on demand. A newly opened map is closed again if no other member has it, so that a misspelt name does not
+ * create a map.
+ */
 class ProgramMaps {
   readonly #cluster: Cluster;
   readonly #opening = new Map<string, Promise<ClusterMap>>();

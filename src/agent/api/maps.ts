@@ -104,7 +104,8 @@ export function checkRoom(cluster: Cluster, name: string): void {
 }
 
 /**
- * The time of the last write by the writer's clock, for writes before this member watched the map. 0 for an empty map.
+ * Returns the time of the map's latest write, by the writer's clock; 0 for an empty map. It serves as the time of the
+ * last change until this member sees a change itself.
  */
 function lastWriteAt(map: ClusterMap): number {
   let last = 0;

@@ -45,7 +45,7 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
     });
   };
 
-  /** A list of the checks whose `field` is what the path names, in any letter case. */
+  /** Makes a route that lists the checks whose `field` equals the path's parameter, ignoring letter case. */
   const checksRoute = (path: string, field: 'Node' | 'ServiceName' | 'Status', summary: string): Route => ({
     method: 'GET',
     path: `/v1/health/${path}`,

@@ -4,14 +4,15 @@ import { entriesBelow, readEntry } from '../services/kv-store.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 /**
- * Maximum number of deletions and late writes that are remembered by key. When an older one is forgotten, it raises the
- * index of all prefixes instead.
+ * Maximum number of marks (see KvIndex). When the oldest mark is evicted, its index becomes the minimum index of all
+ * prefixes, so that no client misses that change.
  */
 const MARKS_MAX = 1024;
 
 /**
- * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss deletions,
- * and writes of other agents that arrive out of order, so both are recorded as marks.
+ * Computes the index of a key prefix for blocking queries. As in Consul, it is the highest ModifyIndex of the keys with
+ * that prefix. That value alone does not grow when a key is deleted, or when another agent's write arrives out of
+ * order. So each such change is recorded as a mark: the key with a fresh index, which also counts towards its prefixes.
  */
 export class KvIndex {
   keys = new SortedKeys();

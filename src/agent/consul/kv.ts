@@ -17,7 +17,7 @@ const ANSWER_BYTES_MAX = 16 << 20;
  */
 const NEED_CONSENSUS = ['cas', 'acquire', 'release'] as const;
 
-/** The entries of an answer. With `keys`, it shows only these. */
+/** The entries of an answer. If `keys` is set, the answer lists only those key names, without values. */
 interface Listing {
   readonly entries: readonly KvEntry[];
   readonly keys?: readonly string[];

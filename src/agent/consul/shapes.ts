@@ -45,7 +45,10 @@ export function toNode({ name, host, tags }: Member, datacenter: string): object
   };
 }
 
-/** Services that programs register themselves have no id, so they use the instance's cluster-wide unique id. */
+/**
+ * Returns the service id that Consul's clients see. A service that a program has registered through the library has no
+ * such id, so the instance's id is used, which is unique in the cluster.
+ */
 export function serviceIdOf({ id, member, name, port }: Instance): string {
   return id.slice(`${member}/${keyOf({ name, port, id: '' })}/`.length) || id;
 }
@@ -150,8 +153,9 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
 }
 
 /**
- * Returns the checks that Consul shows for an instance. The last one is the combined result of all its checks. Only the
- * instance's own agent knows the individual checks, and therefore how the instance is checked and why it fails.
+ * Returns the checks that Consul's API shows for an instance: its maintenance check if there is one, and then one check
+ * that combines the results of all its real checks. `output` says why the instance fails, and `way` how it is checked.
+ * Only the instance's own agent can supply these two.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
   const { member, name, ownStatus } = instance;

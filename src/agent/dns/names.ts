@@ -49,8 +49,8 @@ export class Names {
 
   /**
    * Returns the instances that accept calls. Without `datacenter`, these are the instances in our own datacenter, or
-   * all if ours has none. Returns undefined while the services of the other members have not arrived yet, so an empty
-   * result could be wrong.
+   * all instances if ours has none. Returns undefined until the services of the other members have arrived, because an
+   * empty list could be wrong before then.
    */
   instances(service: string, tag: string | undefined, datacenter: string | undefined): readonly Instance[] | undefined {
     const { registry } = this.#catalog;
@@ -80,7 +80,7 @@ export class Names {
     return this.#index().byHost.get(host) ?? [];
   }
 
-  /** Instances that have this IP as an address of their own, whatever their health. */
+  /** The instances that were registered with this IP instead of their member's, whatever their health. */
   instancesAt(host: string): readonly Instance[] {
     const { registry } = this.#catalog;
     return (registry && this.#instancesByHost(registry).get(host)) ?? [];

@@ -57,8 +57,8 @@ export class Responder {
   }
 
   /**
-   * The answer to a packet; undefined when it must get none. `bytesMax`: the longest answer that this client may get
-   * now. With 0 it is only asked to retry over TCP.
+   * Returns the answer to a packet; undefined when it must get none. `bytesMax` is the longest answer that this client
+   * may get now. With 0, the answer has no records and tells the client to retry over TCP.
    */
   answer(packet: Uint8Array, isStream: boolean, bytesMax: number = STREAM_BYTES): Buffer | undefined {
     const query = readQuery(packet);
@@ -172,7 +172,7 @@ export class Responder {
     }
   }
 
-  /** The members at an IP, or else the services that have it as an address of their own. */
+  /** Writes PTR records for the members at an IP. If there are none, it names the services registered with that IP. */
   #writeReverse({ name }: Query, host: string): number {
     const domain = this.#options.domains[0] as string;
     const nodes = this.#names.nodesAt(host).map((node) => `${node.name}.node.${this.#placeOf(node.name, domain)}`);
@@ -221,8 +221,9 @@ export class Responder {
   }
 
   /**
-   * An instance at the address of its member is named after the member, and any other after its address. undefined when
-   * its host is not a valid DNS name.
+   * Returns the host name under which answers refer to an instance. That is `<member>.node` if the instance has its
+   * member's IP, and `<IP in hex>.addr` for any other IP, both followed by the domain. A host name is used as it is.
+   * Returns undefined when the result is not a valid DNS name.
    */
   #targetOf(instance: Instance, domain: string): Target | undefined {
     const known = this.#targets.get(domain)?.get(instance);

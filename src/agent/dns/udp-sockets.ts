@@ -13,8 +13,9 @@ export interface UdpHandlers {
 }
 
 /**
- * The UDP side of a DNS server. A client drops an answer that comes from an address other than the one it queried, and
- * a socket on all addresses cannot choose its source. So each address of the machine gets a socket of its own.
+ * The UDP side of a DNS server. A client drops an answer whose source address is not the one that it queried. A socket
+ * bound to a wildcard address cannot choose the source address of its packets. So each address of the machine gets a
+ * socket of its own.
  */
 export class UdpSockets {
   readonly #host: string;
@@ -71,7 +72,7 @@ export class UdpSockets {
     try {
       await isBound;
     } catch (error) {
-      // A new IPv6 address cannot be bound until it is known to be unique, so the next scan tries again.
+      // A new IPv6 address cannot be bound until duplicate address detection has ended. The next scan tries again.
       if (address === this.#host || (error as NodeJS.ErrnoException).code !== 'EADDRNOTAVAIL') throw error;
       this.#unbind(address);
       return;

@@ -43,10 +43,12 @@ const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as co
 const SEND_TOKEN = 'Send one in the header "Authorization: Bearer TOKEN".';
 
 /**
- * Authorizes requests. A request is authorized by the unix socket (the file's mode says who may open it), by a token,
- * or by coming from this machine. The last is the weakest, because any web page in a local browser also sends from this
- * machine. So such a request must have a Host header that can only mean this machine, which defeats DNS rebinding, and
- * cross-origin WebSockets are refused.
+ * Authorizes requests. There are three ways to be authorized: by using the unix socket, whose file mode says who may
+ * open it; by sending a token; or by connecting from this machine.
+ *
+ * The last is the weakest, because any web page in a local browser also connects from this machine. So two more rules
+ * apply to it. The Host header must name this machine, which defeats DNS rebinding. And cross-origin requests,
+ * including WebSockets, are refused.
  */
 export class Gate {
   readonly #access: Access;
@@ -70,8 +72,8 @@ export class Gate {
   }
 
   /**
-   * The client's address, for the limits per address. A proxy appends the real address to the list that the client has
-   * sent.
+   * Returns the client's address, for the limits per address. Behind a proxy, it is the last entry of X-Forwarded-For,
+   * which the proxy has appended. The earlier entries come from the client and may be forged.
    */
   clientOf({ remote, headers }: RequestHead): string {
     if (!this.#access.isBehindProxy) return remote;

@@ -68,8 +68,8 @@ export interface UwsBehavior {
 }
 
 /**
- * Loads uWebSockets.js, an optional peer dependency: 90 MB of binaries, and not on npm under its own name. Returns the
- * reason when it cannot be loaded. `from` is the file from which it is resolved.
+ * Loads uWebSockets.js, or returns the reason why it cannot be loaded. It is an optional peer dependency, because it
+ * has 90 MB of binaries and is not on npm under its own name. `from` is the file from which it is resolved.
  */
 export function loadUws(from: string = import.meta.url): Uws | string {
   try {

@@ -18,7 +18,7 @@ export interface Outgoing {
 
 const EMPTY = new Uint8Array(0);
 
-/** Adds what all answers have in common. `keepsBody`: false for the answer to HEAD. */
+/** Adds the headers that all answers have in common, and converts a text body to bytes. */
 export function outgoing({ status, headers, body = EMPTY }: HttpResponse): Outgoing {
   return {
     status,
@@ -28,8 +28,8 @@ export function outgoing({ status, headers, body = EMPTY }: HttpResponse): Outgo
 }
 
 /**
- * Sends a body piece by piece. `write` resolves when there is space for the next one. Ends when the client goes, which
- * also ends the iterable.
+ * Sends a body piece by piece. `write` resolves when there is room for the next piece. When the client disconnects,
+ * sending stops and the body's iterator is closed.
  */
 export async function pump(
   body: AsyncIterable<string | Uint8Array>,

@@ -35,15 +35,18 @@ export type HttpMethod = 'GET' | 'PUT' | 'POST' | 'DELETE';
 export interface Route {
   readonly method: HttpMethod;
   /**
-   * `/v1/agent/join/:address`; a part that begins with a colon takes any text, and the last one the rest of
-   * the path. With a star, as in `/v1/kv/*key`, the rest may be empty.
+   * The path pattern, such as `/v1/agent/join/:address`. A segment that begins with a colon is a parameter that matches
+   * any text. If it is the last segment, it matches the rest of the path. A final parameter with a star, as in
+   * `/v1/kv/*key`, also matches an empty rest.
    */
   readonly path: string;
   /**
-   * Who may call it. 'open': everybody who reaches the server, without a token (health checks). 'read': this
-   * machine, and others with a token. 'write': the unix socket, this machine with a token, and others when
-   * that is switched on. 'local': as 'write', but this machine needs no token, as programs that register
-   * themselves have none.
+   * Who may call the route. Clients of the unix socket may call all routes. For TCP clients:
+   *
+   * - 'open': everybody, without a token. It is meant for health checks.
+   * - 'read': this machine, and other machines with a token.
+   * - 'write': this machine with a token, and other machines with a token if remote writes are allowed.
+   * - 'local': like 'write', but this machine needs no token, because programs that register themselves have none.
    */
   readonly access: 'open' | 'read' | 'local' | 'write';
   /** What it does, in one sentence. */

@@ -51,8 +51,8 @@ export class UwsServer implements ServerFace {
       this.#listening.push(socket);
       return 'path' in endpoint ? 0 : this.#uws.us_socket_local_port(socket);
     }
-    // Choose the free port ourselves. renewCertificate() needs a shared port, and uWebSockets.js does not share one
-    // that the system has chosen.
+    // For port 0, find a free port first and bind to it explicitly. renewCertificate() has to bind the same port again,
+    // and uWebSockets.js does not allow the reuse of a port that the system has chosen.
     const port = endpoint.port || (await freePort(endpoint.host));
     const fixed = { ...endpoint, port };
     this.#secure.set(fixed, this.#open(fixed));

@@ -38,8 +38,8 @@ export class SyntaxFault extends Error {
 }
 
 /**
- * A number keeps its spelling, as text, where converting it would change it: the version `1.10`, the mode `0660`. Code
- * that expects a number also accepts such a text.
+ * Makes the node for a number. If converting the number would change its spelling, as with the version `1.10` or the
+ * mode `0660`, the value stays a string. Code that expects a number also accepts such a string.
  */
 export function numeral(offset: number, spelling: string): Syntax {
   const number = Number(spelling);

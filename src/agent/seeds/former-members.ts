@@ -11,9 +11,9 @@ export const REMEMBERED_MAX = 8;
 type Entry = readonly [name: string, address: string];
 
 /**
- * Remembers some members for the next start. The other members do not look for an agent that has left, and look for a
- * failed one less and less often. Without this list, a restarted agent with no live seed would therefore start a new
- * cluster.
+ * Remembers some members, so that the agent can rejoin through them at its next start. The other members never try to
+ * reconnect to an agent that has left, and try to reconnect to a failed one less and less often. Without this list, a
+ * restarted agent with no live seed would therefore start a new cluster.
  */
 export class FormerMembers implements Source {
   readonly text = 'the members of the last run';
@@ -25,7 +25,7 @@ export class FormerMembers implements Source {
   readonly #seeds: string;
   /** Addresses by name. */
   #remembered = new Map<string, string>();
-  /** The members of the last run, which the agent looks for until it is in a cluster again. */
+  /** The members of the last run, which the agent tries to reconnect to until it is in a cluster again. */
   #sought: readonly Entry[] = [];
   #hasAsked = false;
   #file: SavedFile | undefined;
@@ -54,8 +54,8 @@ export class FormerMembers implements Source {
   }
 
   /**
-   * The addresses at which former members still answer to their names. The other addresses may belong to another
-   * cluster by now.
+   * Pings the former members, and returns the addresses at which a member of the saved name answers. The other
+   * addresses are left out, because they may belong to another cluster by now.
    */
   async find(): Promise<string[]> {
     // Always ask the former members on the first attempt, even after a successful join: the seed may have restarted

@@ -3,8 +3,8 @@ import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
 
 /**
- * The pauses between attempts, ms. The first pause doubles until a member is found, and from then on the second value
- * applies.
+ * The pauses between attempts, ms. While the agent is alone, the pause starts at FIRST_PAUSE_MS and doubles up to
+ * PAUSE_MS. Once the agent knows another member, it is PAUSE_MS.
  */
 const FIRST_PAUSE_MS = 1000;
 const PAUSE_MS = 60_000;
@@ -57,7 +57,8 @@ export class MemberFinder {
   async #attempt(): Promise<void> {
     const found = await Promise.all(this.#sources.map((source) => this.#ask(source)));
     if (this.#isStopped) return;
-    // An address without a port is tried at the default port and at ours.
+    // A source may give a host without a port, and a join then tries the default port and ours. So a member on one of
+    // these ports also counts as known under its bare host.
     const ownPort = this.#cluster.self.port;
     const known = new Set(
       this.#cluster

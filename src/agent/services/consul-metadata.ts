@@ -17,8 +17,8 @@ export interface ConsulMetadata {
 }
 
 /**
- * The metadata key under which this is stored. Consul allows no dot in metadata keys, so it cannot collide with a
- * service's own.
+ * The key under which ConsulMetadata is stored in an instance's metadata. Consul allows no dot in metadata keys, so
+ * this key cannot collide with one of the service's own.
  */
 const KEY = 'hearsay.agent';
 const REASON_CHARACTERS = 100;

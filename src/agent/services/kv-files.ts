@@ -5,9 +5,9 @@ import type { AgentLog } from '../log.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 /**
- * The KV store on disk. `kv.snapshot` has all keys and follows each change with a delay. `kv.recent` is a snapshot of
- * only the keys that were written at this agent since that snapshot. So a write is saved before it is acknowledged, at
- * a cost that does not grow with the store.
+ * Keeps the KV store on disk, in two files. `kv.snapshot` has all keys, and is rewritten some time after each change.
+ * `kv.recent` has only the keys that were written at this agent since the last `kv.snapshot`, and is saved before a
+ * write is acknowledged. So the cost of a durable write does not grow with the size of the store.
  */
 export class KvFiles {
   /** Resolves when both files are restored. Until then neither is written. */

@@ -14,8 +14,9 @@ export const VALUE_BYTES_MAX = 65_536;
 /** The limits of the KV store. Every agent holds the whole store, and scans all keys for a prefix query. */
 const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES_MAX + BEHIND_BYTES };
 /**
- * A marker that is added to an entry's creation time when its flags exceed 2^53, and so are stored as a 64-bit integer
- * instead of a float. The fraction also makes an agent that knows only floats skip the entry.
+ * Marks an entry whose flags exceed Number.MAX_SAFE_INTEGER. Such flags are stored as a 64-bit integer instead of a
+ * float, and this fraction is added to the entry's creation time. An older agent, which reads flags only as floats,
+ * then finds a creation time that is not an integer, and skips the entry.
  */
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */
@@ -58,9 +59,9 @@ export class KvStore {
   }
 
   /**
-   * Makes a write or deletion of these keys safe against a crash of this agent: on its disk, if it has a folder, and at
-   * the other agents, so that the next request finds it at any of them. Resolves with a description of each step that
-   * has failed.
+   * Makes a write or deletion of these keys survive a crash of this agent. It saves them to disk, if the agent has a
+   * data folder. It also replicates them to the other agents, so that the next request finds the change at any agent.
+   * Resolves with a description of each step that has failed.
    */
   async commit(keys: readonly string[]): Promise<string[]> {
     const [isSaved = true, isCopied = true] = await Promise.all([this.#files?.save(keys), this.#copy?.make()]);

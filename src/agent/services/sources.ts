@@ -25,9 +25,9 @@ interface Kept {
 type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
 
 /**
- * The sources of an agent's services other than HTTP: its settings, and a file that persists what programs have
- * registered, so that they need not register again after a restart of the agent. The KV store is saved beside that
- * file.
+ * Loads an agent's services from the two sources other than HTTP. One is its settings. The other is a file in which the
+ * agent saves what programs have registered, so that they need not register again after it restarts. The KV store is
+ * saved in the same folder.
  */
 export class ServiceSources {
   readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
@@ -98,8 +98,8 @@ export class ServiceSources {
       }
     };
     for (const service of services) await this.#services.register(service, 'program').catch((err) => errors.push(err));
-    // Keep the checks that cannot be registered yet for later: a program may have added a check to a service from the
-    // settings, or put such a service into maintenance.
+    // Retry the checks with an unknown service after the settings are applied. A program may have added a check to a
+    // service from the settings, or put such a service into maintenance.
     const later = checks.filter((check) => !registerCheck(check));
     await this.apply(settings);
     for (const check of later) registerCheck(check);

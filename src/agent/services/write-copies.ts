@@ -3,8 +3,8 @@ import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 
 /**
- * The time that one member has to receive the writes, ms, and the maximum number of rounds in which to find a member
- * that does.
+ * COPY_MS is how long one member may take to receive the writes, ms. If no member has received them, the copy is tried
+ * again, in at most ROUNDS rounds.
  */
 const COPY_MS = 500;
 const ROUNDS = 3;
@@ -19,8 +19,9 @@ const ALL_MAX = 8;
 const SPREAD_MS = 400;
 
 /**
- * Hands the latest writes of a map to the other members before they are confirmed. So a crash of this member does not
- * lose them, and the next request finds them behind a load balancer too.
+ * Replicates the latest writes of a map to other members before the client gets its acknowledgement. A crash of this
+ * member then does not lose the writes. And a client behind a load balancer can read its own write, whichever agent its
+ * next request reaches.
  */
 export class WriteCopies {
   readonly #cluster: Cluster;
@@ -28,8 +29,8 @@ export class WriteCopies {
   /** Members whose last copy is overdue. No write waits for them until that exchange has ended. */
   readonly #late = new Set<string>();
   /**
-   * The latest copy operation, running or queued, and the queued one if there is one. Concurrent writes share the
-   * queued operation.
+   * `#last` is the latest copy operation, whether running or queued. `#queued` is the one that has not started yet, if
+   * any. Concurrent writes share the queued operation.
    */
   #last: Promise<boolean> = Promise.resolve(true);
   #queued: Promise<boolean> | undefined;

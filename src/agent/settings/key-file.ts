@@ -11,8 +11,8 @@ import type { Settings } from './table.ts';
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * Lets an agent that has missed a key rotation rejoin. It tries those keys from the settings that its keys file has
- * never held. Returns undefined when there are no such keys, or no seed accepts them.
+ * Lets an agent rejoin after it has missed a key rotation. It tries to join with the new keys in the settings, which
+ * are those that the keys file has never held. Returns undefined when there are no new keys, or no seed accepts them.
  */
 export async function joinWithNewKeys(
   { keysFile, keys: configured = [], join = [] }: Settings,

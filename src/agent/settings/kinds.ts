@@ -134,8 +134,8 @@ export function list(
         .flat()
         .flatMap((one): readonly unknown[] => {
           const parts = typeof one === 'string' ? split(one, place) : [];
-          // Pass an empty text on, so that the item's kind refuses it. As an empty list, it would silently turn off
-          // encryption or a filter.
+          // Pass an empty text on as an item, so that the item's kind refuses it. If it became an empty list instead,
+          // it would silently turn off encryption or a filter.
           return parts.length > 0 ? parts : [one];
         })
         .map((one) => item.read(one, place)),

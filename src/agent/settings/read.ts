@@ -139,8 +139,8 @@ class SettingsReader {
   }
 
   /**
-   * Applies one key of a file. The keys of other programs are matched first, because Consul's `verify_incoming` is
-   * about TLS, unlike `verifyIncoming`.
+   * Applies one key of a file. Keys of Serf and Consul are matched before our own settings. Otherwise Consul's
+   * `verify_incoming`, which is about TLS, would be taken for our `verifyIncoming`, which is about gossip encryption.
    */
   #take({ key, value }: Entry, from: string): void {
     const why = whyUnused(key);

@@ -91,8 +91,8 @@ export class Operations {
   }
 
   /**
-   * Opens the address for Prometheus and for orchestrators, which come from other machines and have no token. It serves
-   * only data that reveals nothing about individual members.
+   * Starts a second HTTP server for metrics and health checks. It needs no token, because Prometheus and orchestrators
+   * connect from other machines without one. So it serves only data that reveals nothing about individual members.
    */
   async #listen(address: string): Promise<void> {
     const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent)];

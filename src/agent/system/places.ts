@@ -22,8 +22,8 @@ const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /**
- * The longest name that is used unchanged, and the length of the hash that is appended to a shortened one, in
- * characters.
+ * A member name longer than NAME_CHARACTERS is shortened for use as a file name, and gets a hash of HASH_CHARACTERS
+ * appended.
  */
 const NAME_CHARACTERS = 32;
 const HASH_CHARACTERS = 8;

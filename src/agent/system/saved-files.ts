@@ -56,7 +56,10 @@ export class SavedFile {
   #isChanged = false;
   #isProtected = false;
   #isClosed = false;
-  /** The last write that has begun or is queued, and the queued one. Each resolves with its success. */
+  /**
+   * `#last` is the latest write, whether running or queued. `#queued` is the one that has not started yet, if any. Each
+   * resolves with true when it has succeeded.
+   */
   #last: Promise<boolean> = Promise.resolve(true);
   #queued: Promise<boolean> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -93,7 +96,10 @@ export class SavedFile {
     this.#log.error({ err, file: this.path }, `the file is left as it is, and nothing is saved in it: ${problem}`);
   }
 
-  /** Throws if the file is protected. It is for a write that has waited for the file to be loaded. */
+  /**
+   * Throws if the file is protected. A write that has waited for the file to be loaded must call this, because a failed
+   * load may have protected the file meanwhile.
+   */
   assertUnprotected(): void {
     if (this.#isProtected) throw new Error(this.problem);
   }

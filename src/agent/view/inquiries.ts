@@ -4,7 +4,8 @@ import type { Clock } from '../../util/clock.ts';
 /** Interval between two inquiries, ms. */
 const LOOK_MS = 10_000;
 /**
- * The shorter interval after the member count has changed by more than CHANGED_SHARE, which makes the answers stale.
+ * The interval between inquiries while the last answers are stale, ms. They are stale when the member count has changed
+ * by more than CHANGED_SHARE since then.
  */
 const LOOK_AGAIN_MS = 1000;
 const CHANGED_SHARE = 0.01;
@@ -15,8 +16,8 @@ const CHANGED_SHARE = 0.01;
 const WAITING_MS = 250;
 
 /**
- * Data that the member table lacks. It comes from the engine, which also asks other members whether they agree. It is
- * fetched only while a viewer is connected.
+ * Fetches the dashboard's data that the member table lacks: the health score, round trips, suspicions, and whether the
+ * other members have the same member list (their agreement). It asks the engine, and only while a viewer is connected.
  */
 export class Inquiries {
   /** Lifeguard's score of this member. */
@@ -33,7 +34,7 @@ export class Inquiries {
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
-  /** How far each suspicion had come when it was last sent, by member and time. */
+  /** The outcome and number of steps of each suspicion when it was last sent to viewers, by start time and member. */
   #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];
   /** Suspicions that had not ended when the engine was asked last. */

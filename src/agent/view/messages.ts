@@ -170,8 +170,8 @@ export interface Change {
   readonly summary?: Summary;
   readonly events?: readonly LiveEvent[];
   /**
-   * The suspicions that have begun, gained a step or ended. Each is sent in full, so that no viewer has to ask for the
-   * time that is left.
+   * The suspicions that have begun, gained a step or ended. Each is sent in full, so that a viewer can show the
+   * remaining suspicion timeout without another request.
    */
   readonly suspicions?: readonly Suspicion[];
 }
@@ -231,9 +231,9 @@ export interface Spread {
   /** The member that the update is about, or that sent the rumor or broadcast. */
   readonly about: string;
   readonly startedAt: number;
-  /** The number of members that were asked when they received the update. For a rumor or a broadcast, all are asked. */
+  /** The number of members that were asked for their time of receipt. For a rumor or a broadcast, all are asked. */
   readonly asked: number;
-  /** When each one that answered heard of it, ms after the first. */
+  /** For each member that answered: when it received the update, ms after the first member did. */
   readonly arrivals: readonly (readonly [id: number, afterMs: number])[];
   /** The theoretical curve: the share of the members that should have the update at each time. */
   readonly expected: readonly (readonly [afterMs: number, share: number])[];
@@ -304,7 +304,7 @@ export interface MapEntries {
 
 export interface MapEntry {
   readonly key: string;
-  /** The first 200 characters; undefined when it is not text. */
+  /** The first 200 bytes as text; undefined when the value is not text. */
   readonly text?: string;
   readonly bytes: number;
   /** The member that wrote it, and when by the clock of that member. */

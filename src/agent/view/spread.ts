@@ -2,7 +2,7 @@ import type { Spread as Arrivals, Cluster, News } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { Spread } from './messages.ts';
 
-/** The number of members that are asked when they received a membership update. */
+/** The number of members that are asked for the time at which they received a membership update. */
 const SAMPLE = 256;
 /** Kinds of update for which all members are queried. */
 const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];

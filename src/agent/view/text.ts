@@ -1,6 +1,6 @@
 import type { Instance } from '../../index.ts';
 
-/** Characters of a value or message that viewers see. */
+/** How many bytes of a value or message viewers see. */
 const TEXT_MAX = 200;
 
 /** The beginning of the data as text; undefined when it is binary. */

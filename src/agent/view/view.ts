@@ -56,9 +56,10 @@ export interface PackedSnapshot {
 }
 
 /**
- * What viewers see of the cluster. There is one view for all of them, so what it costs does not depend on how many
- * there are: the members are read from shared memory, a change is written once, a snapshot is compressed once. The
- * engine's thread is asked for three small things every ten seconds, and only while a viewer is connected.
+ * The state of the cluster as viewers (dashboards and other WebSocket clients) see it. All viewers share one View, so
+ * its cost does not depend on their number: the members are read from shared memory, each change is serialized once,
+ * and each snapshot is compressed once. The engine's thread gets only three small requests every ten seconds (see
+ * Inquiries), and only while a viewer is connected.
  */
 export class View implements Channel {
   readonly path = LIVE_PATH;

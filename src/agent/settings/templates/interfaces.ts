@@ -15,13 +15,14 @@ export interface InterfaceAddress {
 export type Addresses = readonly InterfaceAddress[];
 
 /**
- * Returns this machine's addresses in Go's order, which decides ties: by the index of the interface, and IPv4 first.
+ * Returns this machine's addresses in the order in which Go lists them: by interface index, and IPv4 first within an
+ * interface. The order matters because it breaks ties when a template sorts the addresses.
  */
 export function ownAddresses(): Addresses {
   const routed = /^(\S+)\t00000000\t(?:\S+\t){5}00000000\t/m.exec(linuxFile('/proc/net/route'))?.[1];
   const all = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
-    // Remove the label's suffix: Linux lists an address with the label eth0:1 under that label, and not under its
-    // interface eth0.
+    // On Linux, an address with the label eth0:1 is listed under that label. Remove the suffix to get the name of its
+    // interface, eth0.
     const name = process.platform === 'linux' ? label.replace(/:.*/, '') : label;
     const index = Number(linuxFile(`/sys/class/net/${name}/ifindex`));
     return entries.map(({ address, cidr, internal: isInternal }) => {
