@@ -11,9 +11,9 @@ import { SEND_WITHIN } from './store.ts';
 import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /**
- * A handoff waits this long for an alarm's handler, ms. Aborting the handler is harmless: no caller waits for its
- * result, and the alarm runs again at the next owner. The time is short because a host whose probe of the store has
- * hung for 4 s must still have its shards back within 5 s.
+ * How long a handoff waits for an alarm's handler before it aborts the handler, ms. Aborting is harmless: no caller
+ * waits for the result, and the alarm runs again at the next owner. The time is short to meet a recovery target: a host
+ * must have its shards back within 5 s, and a hung probe of its store can take 4 s of those.
  */
 const ALARM_GRACE_MS = 500;
 
@@ -70,7 +70,8 @@ export class ActorShard {
     const refusal = this.#refusalOf(mailbox, key, request);
     if (refusal) return answerOf(refusal);
     const running = this.#run(mailbox, key, request);
-    // Without a store, most calls have already ended here, so their mailbox need not be stored for later calls.
+    // Without a store, most calls complete synchronously and have ended by now. Their mailbox is empty, so it need not
+    // be added to the map.
     if (mailbox.size === 0) return mailbox.answer ?? running;
     if (!known) this.#mailboxes.set(key, mailbox);
     return running;
@@ -151,8 +152,8 @@ export class ActorShard {
       outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
       // The shard has closed and aborted the handler, so do not count this as a failure of the handler.
       if (outcome.failure && this.#isClosed) throw MOVED;
-      // Also write when an alarm has no actor, to delete it: a host without alarm support leaves the alarm behind when
-      // it deletes an actor.
+      // Also write when the alarm's actor does not exist, because that write deletes the orphaned alarm. A host without
+      // alarm support leaves such an alarm behind when it deletes an actor.
       if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
@@ -163,7 +164,8 @@ export class ActorShard {
     run.isOver = true;
     passTurn(mailbox);
     try {
-      // An exception may depend on the state too, so it also waits for the store.
+      // Wait for the store's confirmation even if the method has thrown, because its exception may depend on stale
+      // state.
       const confirming = run.session?.confirm();
       if (confirming) await confirming;
     } catch (error) {

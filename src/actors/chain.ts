@@ -1,5 +1,6 @@
-// Tracks which method makes a call. The call waits until the state of that method is confirmed, and carries the
-// method's identity so that call cycles can be detected.
+// Tracks which actor method is making an outgoing call. This has two uses. The call is held back until the store has
+// confirmed the state that the method has read (the output gate). The call also carries the chain of methods that wait
+// for it, so that call cycles can be detected.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Run } from './run.ts';
 import type { Frame } from './wire.ts';
@@ -10,8 +11,8 @@ const storage = new AsyncLocalStorage<Run>();
 /** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
 /**
- * The runs in which a function without `async` first returned a promise. They ran outside AsyncLocalStorage, so the
- * calls that they make later cannot be attributed to them.
+ * Runs that started outside AsyncLocalStorage because their method looked synchronous, but then returned a promise.
+ * Calls that they make later cannot be attributed to them, so outputGate() makes calls wait for all of these runs.
  */
 const untracked = new Set<Run>();
 let synchronous: Run | undefined;
@@ -21,7 +22,10 @@ export function currentChain(): readonly Frame[] {
   return run && !run.isOver ? run.chain : NONE;
 }
 
-/** What a call that is made now must wait for. It rejects when the call must not be made. */
+/**
+ * Returns the promise that an outgoing call must wait for; undefined when it can go at once. The promise rejects when
+ * the calling method's state was not confirmed, and the call must then not be made.
+ */
 export function outputGate(): Promise<unknown> | undefined {
   const run = synchronous ?? storage.getStore();
   // An untracked run that hangs beyond its timeout must not hold up all calls of the process.

@@ -3,8 +3,9 @@ import type { ShardClock } from '../index.ts';
 /** Maximum number of loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
 export const LOADS_MAX = 128;
 /**
- * New loads are refused while a queued load has waited this fraction of the time limit. Otherwise further calls would
- * queue at their callers, and be sent so close to their timeout that their outcome is unknown.
+ * New loads are refused once the oldest queued load has waited for this fraction of the time limit. Without this load
+ * shedding, further calls would queue up at their callers. They would then be sent just before their timeout, and fail
+ * with an unknown outcome.
  */
 const OVERLOAD_SHARE = 0.25;
 

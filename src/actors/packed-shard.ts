@@ -21,8 +21,9 @@ const NEWLINE = 10;
 const QUOTE = 34;
 
 /**
- * Keeps the actors of both copies. Where both have a key, the winner's actor stays and the loser's is reported as lost.
- * If the copies have a common history, a key that only the loser has may have been deleted, so it is reported too.
+ * Merges two copies of a shard by keeping the actors of both. Where both have a key, the winner's actor stays and the
+ * loser's is reported as lost. If the copies have a common history, an actor that only the loser has is reported as
+ * lost too, because the winner may have deleted it.
  */
 export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Uint8Array {
   const kept = unpack(winner);
@@ -59,8 +60,9 @@ export function unpack(packed: Uint8Array): Map<string, StoredActor> {
     else alarms.push([key[0], JSON.parse(json)]);
   }
   for (const [key, alarm] of alarms) {
-    // The shard may have passed through a release without alarms. That release may have deleted the alarm's actor, or
-    // kept the alarms of two merged copies, with the winner's first.
+    // Skip an alarm whose actor is missing or already has one. Both can happen when the shard has passed through a
+    // release without alarms. Such a release deletes an actor without its alarm, and keeps the alarms of both copies in
+    // a merge, with the winner's first.
     const actor = actors.get(key);
     if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
   }

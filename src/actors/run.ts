@@ -40,7 +40,10 @@ export class Run {
     return this.#abort.signal;
   }
 
-  /** False once nothing is left to confirm. Timers and sockets that the method has opened still see the run. */
+  /**
+   * False once the call is answered and the method has ended. This must be checked, because timers and sockets that the
+   * method has opened still find this run in AsyncLocalStorage afterwards.
+   */
   get isHeld(): boolean {
     return this.#holds > 0;
   }

@@ -6,8 +6,8 @@ import { errorMessage } from '../util/error-message.ts';
 const FAILING_MS = 1000;
 const PROBE_PAUSE_MS = 250;
 /**
- * A successful probe lets a host take shards for this long, ms. It is below FAILING_MS, so that an outage which affects
- * all hosts moves no shard.
+ * How long after a successful probe a host may take shards, ms. It is below FAILING_MS. So in an outage that affects
+ * all hosts, no host still takes shards by the time the first one gives its shards up, and none moves.
  */
 const VERIFIED_MS = 500;
 
@@ -29,7 +29,10 @@ export class StoreHealth {
     this.#operation = operation;
   }
 
-  /** Whether the store works. The caller waits for the probe, because the result could expire before it asks again. */
+  /**
+   * Whether the store works. Without a recent success, this starts a probe and returns its promise. If the caller had
+   * to ask again later instead, the probe's result could have expired by then.
+   */
   check(): boolean | Promise<boolean> {
     return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();
   }

@@ -20,22 +20,23 @@ export type StateChanges = ReadonlyMap<string, StoredState | undefined>;
  */
 export interface ActorStore {
   /**
-   * Increments and returns the fencing token of a shard. The first call records `count` for the name, and
-   * one with another `count` rejects, because its tokens would guard other keys.
+   * Increments and returns the fencing token of a shard. The first call for a name records `count`, the number of
+   * shards. A later call with a different `count` must reject, because keys would map to different shards and so be
+   * guarded by different tokens.
    */
   acquire(name: string, shard: number, count: number, timeoutMs?: number): Promise<number>;
   /** Reads a key. It sees every commit that preceded the last acquire() of its shard. */
   load(name: string, key: string, timeoutMs?: number): Promise<StoredState | undefined>;
   /**
-   * Writes all changes if `token` is current, and otherwise none and resolves with false. It must exclude a
-   * concurrent acquire(). Without changes it only checks the token. A rejection is an unknown outcome, unless its
-   * error has `isUnchanged: true`.
+   * Writes all changes and resolves with true if `token` is the shard's current token. Otherwise it writes nothing and
+   * resolves with false. It must be atomic with respect to a concurrent acquire(). Without changes, it only checks the
+   * token. A rejection means that the outcome is unknown, unless the error has `isUnchanged: true`.
    */
   commit(name: string, shard: number, token: number, changes: StateChanges, timeoutMs?: number): Promise<boolean>;
   /**
-   * Records `proposal` for the name unless a number is recorded, and returns the recorded one. Hosts that get different
-   * numbers have different databases. It is also used to probe a store that has failed. If it is missing, load() is
-   * used for that.
+   * Returns a number that identifies this database. The first call for a name records `proposal`, and all calls return
+   * the recorded number. So hosts that get different numbers have different databases. Hosts also call this method to
+   * probe a store that has failed; without it, they probe with load().
    */
   identify?(name: string, proposal: number, timeoutMs?: number): Promise<number>;
 }

@@ -7,13 +7,14 @@ import type { StoreClient } from './store-client.ts';
 import { MOVED, Refusal } from './wire.ts';
 
 /**
- * After this long without a commit, the token is checked before a method runs, ms. Another host may have taken it
- * unnoticed, and a method whose commit is refused cannot run again.
+ * After this long without a commit, the fencing token is checked before a method runs, ms. Another host may have taken
+ * the token unnoticed. It is better to find that out first, because a method whose commit is refused has already run,
+ * and cannot be retried.
  */
 const TRUSTED_MS = 1000;
 /**
- * A token that another host took is reacquired at most once per this interval, so that one side of a partition makes
- * progress, ms.
+ * Minimum time between acquiring a token and acquiring it back from another host, ms. Without this pause, the two sides
+ * of a partition would keep taking the token from each other, and neither would make progress.
  */
 const CONTENDED_MS = 1000;
 /**

@@ -12,7 +12,10 @@ import { RESERVED_METHODS } from './definition.ts';
 import type { ActorCallOptions } from './types.ts';
 import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
 
-/** Longer than the timeouts of a method and of a commit together, so the caller learns which of them has hung, ms. */
+/**
+ * The default timeout of a call, ms. It is longer than the timeouts of a method and of a commit together, so that the
+ * caller gets the owner's error, which says which of the two has hung.
+ */
 const CALL_TIMEOUT_MS = 10_000;
 /** Maximum number of methods whose call options are cached. */
 const METHODS_MAX = 1024;

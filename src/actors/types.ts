@@ -25,7 +25,10 @@ export interface AlarmContext extends ActorContext {
   now(): number;
   /** Sets or replaces the alarm, in ms since 1970. A past time is due at once. Throws ERR_ARGUMENT_INVALID. */
   setAlarm(at: number): void;
-  /** The time of the alarm, rounded up. undefined without one, and in the handler until that sets another. */
+  /**
+   * The time of the alarm, rounded up to whole ms; undefined when none is set. Inside the `alarm` handler, it is
+   * undefined until the handler sets a new alarm.
+   */
   getAlarm(): number | undefined;
   /** Removes the alarm, if there is one. */
   deleteAlarm(): void;
@@ -50,14 +53,15 @@ export type ActorStub<Methods> = {
 };
 
 /**
- * `never` for a state that is certainly not JSON, and otherwise `unknown`. It is applied to the result of actors() and
- * not to `init`, because there it would also reject every generic state.
+ * `never` for a state that is certainly not JSON, and otherwise `unknown`. The check is applied to the result type of
+ * actors(). Applied to `init`, it would also reject every state whose type is generic.
  */
 export type IfJson<State> = [NonJsonPaths<State>] extends [never] ? unknown : never;
 
 /**
- * Like IfJson, but for a state that is not JSON it is an intersection that reduces to `never`, so that the compiler
- * names its conflicting property in the error.
+ * Like IfJson, but gives a better compiler error. For a state that is not JSON, it is an intersection of two types
+ * whose one property conflicts. That reduces to `never`, and the compiler's error quotes the property's name, which is
+ * the path of the offending field.
  */
 export type JsonCheck<State> = [NonJsonPaths<State>] extends [never]
   ? unknown
@@ -106,15 +110,18 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
   // biome-ignore lint/suspicious/noExplicitAny: the program knows the types of its old formats
   readonly migrate?: ((state: any, version: number) => NoInfer<State>) | undefined;
   /**
-   * An actor without a call for this long leaves memory, ms; 0 = never. Without a store that deletes it,
-   * unless it has an alarm. Default 300,000 with a store, and otherwise 0.
+   * An actor that gets no call for this long is evicted from memory, ms; 0 = never. Without a store, eviction deletes
+   * the actor, so one that has an alarm is not evicted. Default 300,000 with a store, and otherwise 0.
    */
   readonly idleMs?: number | undefined;
   /** The limit for one method, and for one operation of the store, ms. Default 4000. */
   readonly timeoutMs?: number | undefined;
   /** Maximum number of unanswered calls of one key. Default 1024. */
   readonly mailbox?: number | undefined;
-  /** How long the actors of a silent host wait for it, ms. Default 1000 with a store, and otherwise 10,000. */
+  /**
+   * How long the other hosts wait for a silent host to return before they take over its actors, ms. Default 1000 with a
+   * store, and otherwise 10,000.
+   */
   readonly takeoverMs?: number | undefined;
   /** Without a store: gets each actor whose state this host discards. `state` is its parsed JSON. */
   readonly onLoss?: ((key: string, state: unknown) => unknown) | undefined;

@@ -21,8 +21,9 @@ export interface AlarmPort {
 }
 
 /**
- * The timers for the next alarms of an open shard. They are only hints: a run checks the alarm again once it has
- * exclusive access to its actor, and the next poll finds an alarm whose run has not committed.
+ * The timers for the next alarms of an open shard. The timers are only hints, so a wrong one does no harm. A run checks
+ * the alarm again once it has exclusive access to its actor. If a run does not commit, the next poll finds the alarm
+ * again.
  */
 export class ShardAlarms {
   readonly #id: number;

@@ -27,9 +27,9 @@ const POOL_SIZE = 10;
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
- * Fails fast if a table is locked. It runs before the next statement after one has hung. An ordinary statement cannot
- * fail fast: it waits for table locks before it can set its lock timeout, and its server process keeps waiting even
- * after the connection is closed.
+ * A statement that fails fast if one of the tables is locked. After a statement has hung, this one runs before the
+ * next. An ordinary statement cannot fail fast, because it waits for its table locks before it can set its lock
+ * timeout. Its server process would also keep waiting after we have closed the connection.
  */
 export const CHECK_TABLES = `DO $$ BEGIN
   SET LOCAL lock_timeout = 20;
@@ -47,7 +47,8 @@ export function connectionsMax(pool: PostgresPool): number {
 }
 
 /**
- * Takes a connection from the pool. If the pool has only query(), the connection of a hung statement cannot be closed.
+ * Takes a connection from the pool. A pool that has only query() is used directly. In that case we cannot close the
+ * connection of a statement that hangs.
  */
 export async function connect(pool: PostgresPool): Promise<Connection> {
   if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };

@@ -43,9 +43,10 @@ export const INSPECT: Statement<undefined> = {
 };
 
 /**
- * Creates the tables. The advisory lock serializes hosts that start at once; IF NOT EXISTS alone would fail for all but
- * one. Keys and states are JSON in `text`: that escapes U+0000, and keeps the order of properties, unlike `jsonb`. The
- * primary key is a hash, because a key can exceed the size of an index entry.
+ * Creates the tables. The advisory lock serializes hosts that start at the same time; with IF NOT EXISTS alone, all but
+ * one would fail. Keys and states are stored as JSON in `text` columns. JSON escapes U+0000, which `text` cannot hold,
+ * and `text` keeps the order of properties, which `jsonb` does not. The primary key uses a hash of the key, because a
+ * key can exceed the size of an index entry.
  */
 export const CREATE_TABLES: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -62,8 +63,8 @@ export const CREATE_TABLES: Statement<undefined> = {
 };
 
 /**
- * Only hosts with alarms need this table. `name` is not the first column of either index, so that the planner cannot
- * pick the wrong index when its statistics do not cover a name yet.
+ * Creates the table of alarms, which only hosts with alarms need. Neither index starts with `name`. If both did, the
+ * planner could pick the wrong index for a name that its statistics do not cover yet.
  */
 export const CREATE_ALARMS: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -110,9 +111,9 @@ export const READ_TOKEN: Statement<number> = {
 };
 
 /**
- * Sets a token only if it is the successor of the stored one, so that a delayed statement cannot take the shard from a
- * later owner. The first try waits longer in the lock's queue, because an old owner that keeps committing leaves no gap
- * in which a short wait would succeed.
+ * Advances a shard's fencing token, but only if the new token is the stored one plus 1. So a delayed statement cannot
+ * take the shard from a later owner. The first try has a longer lock timeout than LOCK_MS: an old owner that keeps
+ * committing holds the row's lock almost all the time, so a short wait would keep failing.
  */
 export const ADVANCE_TOKEN: Statement<Fence> = {
   text: `
@@ -174,9 +175,12 @@ export const NEXT_ALARMS: Statement<{
 };
 
 /**
- * The SQL of a commit. The fencing token is checked for each shard separately. FOR SHARE waits for a running
- * ADVANCE_TOKEN and then tests the token again, and it makes a later ADVANCE_TOKEN wait. A deletion joins on the whole
- * primary key: with `name = $1` and statistics that do not know this name, the planner would read all its rows.
+ * The SQL of a commit. The fencing token is checked for each shard separately. FOR SHARE serializes the commit with
+ * ADVANCE_TOKEN: the commit waits for one that is running and then tests the token again, and one that starts later
+ * waits for the commit.
+ *
+ * The DELETE joins on the whole primary key instead of filtering by `name = $1`. With that filter, the planner would
+ * read all rows of a name that its statistics do not cover yet.
  */
 const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => `
     WITH fence AS (

@@ -96,8 +96,8 @@ function escaped(json: string): string {
 }
 
 /**
- * Undoes escaped(). JSON.stringify() itself escapes only control characters and, in lower case, lone surrogates. Those
- * escapes stay.
+ * Undoes escaped(). The escapes that JSON.stringify() itself wrote must stay. They can be told apart, because they are
+ * either control characters or lone surrogates in lower-case hex, while escaped() writes upper case.
  */
 function unescaped(json: string): string {
   return json.replace(/\\\\|\\u(?!00[0-7])([0-9A-F]{4})/g, (whole, hex?: string) =>
