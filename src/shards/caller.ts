@@ -32,7 +32,7 @@ interface Call {
   readonly beganMs: number;
   readonly key: string;
   readonly body: Uint8Array;
-  /** Set for a nested call: one that is made by an `answer` for which a handoff is waiting. */
+  /** Set for a nested call, which is a call that an `answer` makes while a handoff waits for it (see Nesting). */
   readonly priority: number | undefined;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: Error) => void;

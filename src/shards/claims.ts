@@ -12,8 +12,8 @@ import { Takeover } from './takeover.ts';
 /** The hosts must be unchanged for this long before the first claim, so that all of them meet first, ms. */
 const STABLE_MS = 1000;
 /**
- * With a quorum, the hosts must be unchanged for this long before every claim, not only the first, ms. It replaces
- * STABLE_MS, because the lease of a dead host must expire first.
+ * Replaces STABLE_MS when a quorum is configured, ms. The hosts must then be unchanged for this long before every
+ * claim, not only the first, so that the lease of a dead host expires before its shards are claimed.
  */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
 /** A claim that could not complete is retried after a random backoff, whose mean doubles in this range, ms. */
@@ -37,9 +37,9 @@ export interface ClaimPort {
 type Round = ReadonlyMap<Host, readonly Finding[]>;
 
 /**
- * Runs the claims of a host. A claim is the only way to create a shard, or to revive a copy in doubt (one that another
- * host may have replaced). It surveys all hosts twice, because one round could miss a copy that moves between two hosts
- * while they are asked.
+ * Runs the claims of a host. A claim is the only way to create a shard, or to revive a copy in doubt (a copy that
+ * another host may have replaced). A claim first surveys all hosts, asking each which of the shards it has. It does so
+ * twice, because a single round could miss a copy that moves from one host to another during the round.
  */
 export class Claims {
   /** The last known owner of each shard that this host lacks. */
@@ -105,15 +105,17 @@ export class Claims {
   }
 
   /**
-   * Answers the survey of another host. The reply waits until this host's list of hosts is stable, because this host
-   * may have renewed some host's lease more recently than the claimant has.
+   * Answers the survey of another host. The reply waits until this host's list of hosts is stable too. This host may
+   * have confirmed a departed host's lease later than the claimant did, so the claimant's own wait may end before that
+   * lease has expired.
    */
   async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
     const { clock, hosts } = this.#context;
     const { presence } = this.#port;
     const copies = this.#copies;
     presence.observe(generation);
-    // Also wait for a takeover that is almost due here. That is quicker than making the claimant survey again.
+    // If the `takeoverMs` of a silent host is about to elapse here, wait for that too. That is quicker than making the
+    // claimant survey again.
     const { untilMs } = this.takeover;
     const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
     if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);
@@ -206,8 +208,8 @@ export class Claims {
   }
 
   /**
-   * Removes from the claim the shards of which another host has a copy. Returns true when the ownership of one of them
-   * is still undecided.
+   * Removes a shard from the claim if the round shows that another host has a copy of it, or may have one. Returns true
+   * when the owner of such a shard is still undecided, so that the claim should be repeated soon.
    */
   #judge(round: Round, versions: ReadonlyMap<number, number>): boolean {
     const copies = this.#copies;

@@ -55,7 +55,7 @@ export class Context {
   };
   record: HostRecord;
   isStopped = false;
-  /** The running timers. Each maps to the callback that stop() calls instead of the timer's own. */
+  /** The running timers, by their cancel function. The value is the timer's `onStop` callback, which stop() calls. */
   readonly #timers = new Map<() => void, (() => void) | undefined>();
   readonly #warnedMs = new Map<string, number>();
 

@@ -79,7 +79,8 @@ export class Copy {
   /** `gain` has just failed, and the retry is not due yet. */
   isResting = false;
   /**
-   * Hosts that have refused the copy. `isStaying` is set during the backoff that follows, and `stays` counts backoffs.
+   * `refusedBy` lists the hosts that have refused the copy. After a refusal, the copy may stay here for a backoff
+   * period: `isStaying` is true during that period, and `stays` counts the periods so that they can grow.
    */
   refusedBy: readonly string[] = [];
   isStaying = false;
@@ -217,7 +218,10 @@ export class Copies {
     this.onChange(copy.id);
   }
 
-  /** Called when a second copy of the shard has turned up, whose host may have acquired the fencing token. */
+  /**
+   * Called when a second copy of the shard has turned up. The host of that copy may have acquired the fencing token in
+   * the actors' store, so the actors must check their token again.
+   */
   distrust({ phase, activation }: Copy): void {
     if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
@@ -294,9 +298,10 @@ export class Copies {
   }
 
   /**
-   * Waits for the running calls of a shard that is handed over. The calls that were running before the handoff are not
-   * tracked, so their nested calls cannot be recognized. The shard therefore admits all calls until those have ended,
-   * and afterwards only nested calls.
+   * Waits for the running calls of a shard that is being handed over. A running call may make nested calls to this
+   * shard, which must be admitted or it could never end (see Nesting). Nested calls can be recognized only if the outer
+   * call started after the handoff began. So the shard admits all calls until the older ones have ended, and afterwards
+   * only nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {
     const activation = copy.activation as Activation;

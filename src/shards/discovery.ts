@@ -19,8 +19,9 @@ export class Discovery {
   }
 
   /**
-   * Returns the living members that may have the map of hosts and have not been compared with yet, and starts those
-   * comparisons. The hosts of `view` are left out, because a survey asks them.
+   * Returns the living members with which the map of hosts still has to be compared, and starts those comparisons. Only
+   * members that may have opened the map count. The hosts of `view` are left out, because the claim's survey asks them
+   * anyway.
    */
   unheard(view: View): readonly string[] {
     const port = this.#port;

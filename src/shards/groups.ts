@@ -18,8 +18,8 @@ export const SHARD_NAMES_MAX = 1024;
 const OVERVIEW_SYNC_MS = 2000;
 
 /**
- * The handlers of a member that has opened no shards. Its reply tells hosts that any host record left by an earlier
- * process of the same name is obsolete.
+ * Returns the handler for a member that has opened no shards. It replies to control messages with a caller's record. A
+ * host learns from that reply that any host record from an earlier process with this member's name is obsolete.
  */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;

@@ -14,8 +14,8 @@ const STAY_MAX_MS = 60_000;
 /** A handoff that has waited this long for running calls frees its slot for another, ms. */
 const SLOW_CALLS_MS = 250;
 /**
- * A drain gives up an offer when the receiver has been silent for this long, ms, plus the time that the offer's bytes
- * take on a slow link.
+ * A drain gives up an offer when the receiver has been silent for SILENCE_MS. The time that the offered bytes would
+ * take at SLOW_BYTES_PER_MS is added, so that a large state on a slow link is not mistaken for silence.
  */
 const SILENCE_MS = 5000;
 const SLOW_BYTES_PER_MS = 1000;
@@ -90,7 +90,10 @@ export class Handoffs {
     return isWanted && receiver.checkReady() ? receiver.queue.pop() : undefined;
   }
 
-  /** The next receiver of a copy. A copy that was closed for this handoff does not count as packed. */
+  /**
+   * Returns the receiver to which a copy should go; undefined when it should stay. During a handoff, pass as `isPacked`
+   * whether the copy was packed before the handoff closed it.
+   */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;
     if (copy.isStaying || (copy.isSuspended && copy.phase !== 'doubt')) return undefined;
@@ -98,7 +101,8 @@ export class Handoffs {
     if (copy.phase === 'doubt') return this.#receiverOf(copy.rival && hosts.view.host(copy.rival.name));
     const receiver =
       isPacked && this.#copies.isFailing ? this.#successor(copy) : this.#receiverOf(hosts.view.target(copy.id));
-    // An open shard keeps serving while it waits for its receiver. A packed one would be unavailable meanwhile.
+    // Only an open shard may wait for a receiver that is not ready, because it keeps serving meanwhile. A packed shard
+    // would be unavailable, so it stays here.
     if (!receiver || !isPacked || receiver.condition === CONDITION.good) return receiver;
     receiver.checkReady();
     return undefined;
@@ -199,8 +203,9 @@ export class Handoffs {
   }
 
   /**
-   * Offers a copy. An offer that may have arrived is repeated until the receiving process replies. Resolves with
-   * undefined when it is given up without a reply, because then only a claim can tell who has the shard.
+   * Offers a copy to the receiver. If the offer may have arrived but got no reply, it is repeated until the receiving
+   * process replies. Resolves with undefined when we give up without a reply. The receiver may then have the shard or
+   * not, and only a claim can find out.
    */
   async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;

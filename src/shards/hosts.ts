@@ -37,8 +37,8 @@ export interface HostRecord {
   /** For actors: see STORAGE. */
   readonly storage?: number;
   /**
-   * 1 once the host's storage has differed from that of the others. Such a host also drains, so that hosts which ignore
-   * `storage` and `excluded` give it no shards.
+   * Set to 1, for good, when the host finds that its storage differs from that of the other hosts. It then also drains,
+   * so that it gets no shards from hosts of earlier releases, which ignore `storage` and `excluded`.
    */
   readonly excluded?: number;
 }

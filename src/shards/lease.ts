@@ -54,8 +54,8 @@ export class Lease implements Holder {
   }
 
   /**
-   * The latest time at which a host in a lost zone may have renewed its lease. TCP to that host has worked at most
-   * until the probe after the last one that it confirmed.
+   * The latest time at which a host in an unreachable zone may have renewed its lease through us. We probe such a host
+   * every RENEW_MS. So the TCP connection to it failed at most RENEW_MS after the last probe that it confirmed.
    */
   get lostZoneContactMs(): number {
     return RENEW_MS + Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
@@ -94,9 +94,9 @@ export class Lease implements Holder {
   }
 
   /**
-   * The engine sends the probes on its own, but the lease is extended only when this thread reads the confirmations. A
-   * gap between reads is a lapse, however fresh the confirmations are: a blocked or paused program loses its right to
-   * answer.
+   * Extends the lease from the confirmations that the engine has collected. If the lease ran out since the previous
+   * call, that counts as a lapse even when the confirmations are fresh. The engine keeps probing while the program is
+   * blocked, but a blocked or paused program must lose its right to answer calls.
    */
   #extend(): void {
     const nowMs = this.#context.clock.now();
@@ -111,7 +111,7 @@ export class Lease implements Holder {
     return hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
   }
 
-  /** The latest time that enough hosts for a quorum have confirmed. */
+  /** The latest time such that enough hosts for a quorum have confirmed a probe that was sent at or after it. */
   get #confirmedMs(): number {
     const latestFirst = this.#others.map((name) => this.#contacts.confirmedMs(name)).sort((a, b) => b - a || 0);
     return latestFirst[this.needed - 1] ?? Number.NEGATIVE_INFINITY;

@@ -8,7 +8,10 @@ export const LINEAGE_MAX = 16;
 export interface Lineage {
   /** The generation in which it was created empty. */
   readonly origin: number;
-  /** A version vector: the last epoch of each generation in which it has answered a call, newest first. */
+  /**
+   * A version vector, newest first. It has one entry for each generation in which the state has answered a call: the
+   * last epoch in which it did so.
+   */
   readonly answered: readonly Epoch[];
 }
 
@@ -31,7 +34,7 @@ export function assumedLineage(epoch: Epoch): Lineage {
   return { origin: epoch[0], answered: [epoch] };
 }
 
-/** The lineage of a copy that also accounts for the answers of these epochs. */
+/** Returns the lineage with these epochs added to `answered`. */
 export function extend({ origin, answered }: Lineage, epochs: readonly Epoch[]): Lineage {
   const all = [...answered, ...epochs].sort((a, b) => compareEpochs(b, a));
   return { origin, answered: all.filter(([generation], i) => generation !== all[i - 1]?.[0]).slice(0, LINEAGE_MAX) };
@@ -58,8 +61,9 @@ export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOw
 }
 
 /**
- * True when `original` is the older copy and has answered no call, while `other` has. State that changed
- * outside `answer` is then only in the original.
+ * True when `original` is the older copy and has answered no call, while `other` has answered some. By their lineages,
+ * `other` would then win without a conflict. But the original may hold state that changed outside `answer`, which would
+ * be lost.
  */
 export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
   return original.origin < other.origin && original.answered.length === 0 && other.answered.length > 0;

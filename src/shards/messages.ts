@@ -10,15 +10,19 @@ import type { CallHeaders, ShardPhase } from './types.ts';
  *   call      length u16 | key in UTF-16 | data        reply: result u8 | data
  *   control   length u32 | JSON | state                reply: JSON
  *
- * Before its key, a nested call has `0xffff | priority f64`, and then a call with headers has
- * `0xfffe | length u16 | JSON`. With the top bit of the key's length, the caller accepts RESULT.thrown.
- * Version 1 lacks all three, and the optional fields.
+ * Version 2 adds three things to a call:
  *
- * The JSON of both sides has the sender's host record. A member that is not a host replies with its record alone.
+ * - A nested call (see Nesting) has `0xffff | priority f64` before the length of its key.
+ * - A call with headers has `0xfffe | length u16 | JSON` there, after the priority if it has one.
+ * - The top bit of the key's length says that the caller accepts RESULT.thrown, an exception as JSON.
  *
- * A record with `version: 2` announces all of these, and exceptions as JSON. A copy from a host without it counts as
- * having answered, and such a host keeps the higher epoch of two copies. While there is one, targets ignore `warmUpMs`
- * and `failedAt`.
+ * The JSON of a control message and of its reply contains the sender's host record. A member that is not a host replies
+ * with its record alone.
+ *
+ * A host announces with `version: 2` in its record that it supports these additions and the optional JSON fields. A
+ * host of version 1 sends no lineage, so its copies count as having answered calls. When two copies meet on such a
+ * host, it keeps the one with the higher epoch. While any host has version 1, all hosts ignore `warmUpMs` and
+ * `failedAt` when they choose targets.
  */
 
 /** Maximum number of bytes of a call's data and of its answer. */

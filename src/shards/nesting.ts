@@ -12,9 +12,11 @@ export interface ScopeStorage {
 }
 
 /**
- * Recognizes the calls that an `answer` makes while a handoff waits for it. They carry the start time of that handoff
- * as their priority, and a closing shard admits them unless its own handoff is older. So two handoffs never wait for
- * each other. AsyncLocalStorage slows all promises of a process, so it is enabled only while such an `answer` runs.
+ * Recognizes nested calls: the calls that an `answer` makes while a handoff is waiting for it to end. A nested call
+ * carries the start time of that handoff as its priority. A closing shard admits the call unless the shard's own
+ * handoff is older. The older handoff therefore always proceeds, and two handoffs cannot deadlock.
+ *
+ * AsyncLocalStorage slows all promises of a process, so it is enabled only while such an `answer` runs.
  */
 export class Nesting {
   readonly #storage: ScopeStorage;

@@ -58,7 +58,8 @@ export class Offers {
     const copies = this.#copies;
     const presence = this.#presence;
     const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
-    // The sender may have abandoned this offer, and a later claim may have revived the sender's copy.
+    // An offer from an older generation may be stale: the sender may have given it up, and a later claim may have
+    // revived the sender's copy.
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
     if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
@@ -88,8 +89,8 @@ export class Offers {
     const { id, epoch, lineage, isSuspended } = own;
     const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
     const { keepsOwn } = choice;
-    // Without `merge`, shards drop an original that nobody has called without a report, because such reports would only
-    // be noise.
+    // An original that has answered no call (see isUncalledOriginal()) counts as a conflict only for a singleton, or if
+    // there is a `merge`. Otherwise it is dropped silently, because reporting it as lost would only be noise.
     const savesOriginal =
       (copies.canMerge || this.#context.record.count === SINGLETON) &&
       (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));

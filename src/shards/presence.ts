@@ -17,8 +17,9 @@ const GENERATION_MS = 100;
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Derives a fencing token from an epoch. The token grows with each claim and each handoff. The claimant's digits are
- * halved to leave room for the moves, which keeps the token a safe integer.
+ * Derives a fencing token from an epoch. The token grows with each claim and each handoff. The low digits of the
+ * generation, which hold the claimant's hash, are halved. That leaves room to add the number of moves without further
+ * digits, so the token stays a safe integer.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
@@ -33,12 +34,12 @@ export class Presence {
   generation = 0;
   /** How often the lease has run out. */
   lapses = 0;
-  /** The time without a renewal since the host was last confirmed, ms. */
+  /** The total length of the host's latest absence, ms: the time that its lease went without renewal. */
   absenceMs = 0;
   readonly #context: Context;
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
-  /** The highest generation whose claim has taken this host into account. */
+  /** The highest generation whose claim is known to have surveyed this host, and so cannot have replaced its copies. */
   #observed = 0;
   #isConfirmed = true;
   #hold: { readonly waiting: (() => void)[]; readonly cancel: () => void } | undefined;
@@ -142,8 +143,8 @@ export class Presence {
         else this.learn(generation);
         if (generation !== this.#observed) {
           if (roundOf(generation) >= roundOf(this.#observed)) resolve(true);
-          // Replies from a quorum prove that no claim was missed, because any two quorums share a host. Without a
-          // quorum, one reply suffices from a host that was not away itself.
+          // Replies from a quorum prove that no claim was missed, because any two quorums share a host. When no quorum
+          // is configured, one reply is enough, provided that its sender is serving and so was not away itself.
         } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
         return reply;
       });

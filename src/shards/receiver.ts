@@ -2,9 +2,9 @@ import type { Context } from './context.ts';
 import type { Copy } from './copies.ts';
 import type { Host, View } from './hosts.ts';
 
-/** A shard is closed only for a receiver that has replied within this time, ms. */
+/** A shard is closed for a handoff only if its receiver has replied within this time, ms. */
 const FRESH_MS = 250;
-/** A receiver that does not reply, or lacks its quorum or its store, for this long is skipped, ms. */
+/** A receiver is skipped when it has been silent, or without its quorum or its store, for this long, ms. */
 const STUCK_MS = 2000;
 /** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
 const PING_MS = 50;

@@ -26,7 +26,7 @@ import type { Drained, ShardLoss } from './types.ts';
 
 /** Maximum number of concurrent calls of `gain` for shards that no other host offers. */
 const OPENINGS_MAX = 32;
-/** Delay before a quorum without a spare host is reported, ms. Every cold start is briefly in that state. */
+/** Delay before the warning that the quorum needs every host, ms. Every cold start is briefly in that state. */
 const NO_SPARE_MS = 30_000;
 
 export interface HostSettings {
@@ -84,8 +84,9 @@ export class ShardHost {
         this.#changed.add(id);
         this.#wake();
       },
-      // Without a quorum, even a short block lets the lease lapse. So a lapse alone does not end a job: it is ended
-      // only if it may already have a successor.
+      // When no quorum is configured, even a short block of the event loop lets the lease lapse. A lapse alone
+      // therefore does not end a job. The job ends only if another host may have taken it over: this host was away for
+      // `takeoverMs`, and is not the last one.
       mayBeReplaced: () =>
         !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
@@ -205,8 +206,8 @@ export class ShardHost {
   }
 
   /**
-   * Infers the storage of a host of an earlier release, which does not announce it. That host's offers carry a state
-   * only if it has no store.
+   * Infers the storage of an older host from its offer, because hosts of earlier releases do not announce it. An offer
+   * carries a state only if its sender has no store. This host excludes itself if its own storage differs.
    */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
@@ -215,8 +216,9 @@ export class ShardHost {
   }
 
   /**
-   * Excludes this host unless its storage matches the agreed one. The exclusion is permanent, because otherwise this
-   * host would become the oldest after a rolling restart of the others, and its storage would count.
+   * Excludes this host unless its storage matches the agreed one, which is that of the oldest host. The exclusion is
+   * permanent. Otherwise a rolling restart of the other hosts would make this host the oldest, and its wrong storage
+   * would become the agreed one.
    */
   #excludeUnless(agreed: number | undefined): void {
     const { record, hosts } = this.#context;
@@ -247,10 +249,12 @@ export class ShardHost {
   }
 
   /**
-   * True for a stand-in: a copy that was created while its target was absent, now that the target is back and likely
-   * has the original. Such a copy answers no more calls, because they would conflict with the original. With a store,
-   * calls cannot conflict, so the copy does answer while its handoff waits for running calls, which may make nested
-   * calls to it.
+   * True for a stand-in: a copy that this host created empty while the shard's target was absent. It counts as one once
+   * the target is back, because the target probably has the original. A stand-in answers no more calls, since their
+   * effects would conflict with the original.
+   *
+   * There is one exception. With a store, calls cannot conflict, so the copy keeps answering while its handoff waits
+   * for running calls. Those calls may need to make nested calls to it.
    */
   #isStandIn({ id, creation, isStaying, activation }: Copy): boolean {
     const { view } = this.#context.hosts;

@@ -5,8 +5,9 @@ import { PROBLEM_CHARACTERS } from './messages.ts';
 import { STORAGE } from './storage.ts';
 
 /**
- * The reasons for a host to leave the shards to other hosts, if there are any: it has just started, or its store is
- * failing. Both are announced as `warmUpMs`, so that hosts of earlier releases choose the same targets.
+ * Tracks whether a host is on standby, which means that it leaves the shards to other hosts if there are any. A host is
+ * on standby while its `minUptimeMs` runs, and while its store is failing. Both cases are announced in the field
+ * `warmUpMs`, which hosts of earlier releases know too, so that all hosts choose the same targets.
  */
 export class Standby implements StorePort {
   storeError: string | undefined;

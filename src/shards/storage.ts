@@ -1,5 +1,5 @@
-// Where a host of actors keeps their state. If hosts disagreed about it, each would treat the actors that the other has
-// stored as new.
+// The storage of a host says where it keeps the state of its actors. All hosts must agree on it. Otherwise an actor
+// that one host has stored would start empty on another.
 
 /** Values of `storage` in a record. A value above `store` also means a store, and is the identity of that store. */
 export const STORAGE = { memory: 1, store: 2 } as const;
@@ -10,8 +10,8 @@ export function isSameStorage(a: number | undefined, b: number | undefined): boo
 }
 
 /**
- * The storage on which the hosts agree: that of the oldest host that announces one. For a store, it uses the first
- * store identity that is known.
+ * Returns the storage that all hosts must have: that of the oldest host that announces one. If that host has a store
+ * but does not know its identity yet, the identity comes from the oldest host that knows one.
  */
 export function agreedStorage(oldestFirst: readonly { readonly storage?: number }[]): number | undefined {
   const named = oldestFirst.flatMap(({ storage }) => storage || []);

@@ -21,8 +21,9 @@ export class Takeover {
   }
 
   /**
-   * True when the claim of this shard must wait for a silent host. Such a host may have held any shard during a move,
-   * so every ownerless shard waits, unless the shard's host is known to have ended.
+   * True when the claim of this shard must wait for a silent host. A handoff may have moved any shard to that host, so
+   * the wait applies to all shards without an owner. The exception is a shard whose former target is known to have
+   * crashed or left.
    */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));

@@ -15,8 +15,8 @@ export interface ShardGain {
   /** What `lose` returned at the previous owner. undefined for a new shard, and after a crash. */
   readonly state: Uint8Array | undefined;
   /**
-   * Aborts before `lose`, and when the shard is dropped without it. Reading `aborted` checks the lease, so do that
-   * before each side effect.
+   * Aborts before `lose` is called, and when the shard is dropped without `lose`. Reading `aborted` also checks the
+   * host's lease, so read it before each side effect.
    */
   readonly signal: AbortSignal;
   /** Drops the shard at once, without `lose`. Call it when your database has refused its fencing token. */
@@ -89,12 +89,14 @@ export interface SingletonOptions<S = unknown> {
   /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
   readonly quorum?: number | undefined;
   /**
-   * How long the shards of a silent host wait for it after it was declared dead, ms. Their calls wait or fail
-   * meanwhile. After an observed crash nothing waits. At most 3,600,000. Default 1000.
+   * How long the other hosts wait for a silent host to return before they take over its shards, ms. The time starts
+   * when it is declared dead, and calls to its shards wait or fail meanwhile. After an observed crash there is no wait.
+   * At most 3,600,000. Default 1000.
    */
   readonly takeoverMs?: number | undefined;
   /**
-   * This host takes shards only after it has been a host for this long, unless no other can, ms. Default 0.
+   * How long this member must have been a host before it takes shards, ms. It takes them earlier if no other host can.
+   * Default 0.
    */
   readonly minUptimeMs?: number | undefined;
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only makes calls. */
@@ -165,7 +167,7 @@ export interface ShardHostStatus {
   readonly alarmProblem?: string;
   /** Ids of its open shards. */
   readonly open: readonly number[];
-  /** Its shards in any phase but open. */
+  /** Its shards that are not open, and its open shards that should move to another host. */
   readonly moving: readonly MovingShard[];
 }
 

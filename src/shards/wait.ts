@@ -5,7 +5,10 @@ import { surveyStatus } from './status.ts';
 /** The polling interval of a wait doubles within this range, ms. */
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 400;
-/** After this time a wait logs a warning with its obstacle, and again whenever its duration has doubled, ms. */
+/**
+ * A wait that lasts this long logs a warning that says what it waits for, ms. The warning is repeated each time the
+ * wait's duration has doubled.
+ */
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
@@ -70,7 +73,8 @@ export class Wait {
     if (!host.claims.checkInformed()) return 'all members to say whether they are hosts';
     const own = view.hosts.length >= host.quorum && this.#beforeOwnShards();
     if (own) return own;
-    // The request carries this host's record, so a host that has replied can drain to it.
+    // The status request carries this host's record. So each host that replies knows this host, and can hand shards to
+    // it when it drains.
     const replies = await Promise.all(view.hosts.map(({ name }) => context.statusOf(name, 'brief')));
     const silent = view.hosts.filter((_, i) => !replies[i]);
     if (silent.length > 0) return `a reply of ${namesOf(silent)}`;
