@@ -17,9 +17,11 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 /** After a link could not be opened, requests to that member fail immediately for this many ms. */
 const REDIAL_MS = 50;
 /**
- * Messages and requests can also travel without a link. They are handed back to the caller when their link has not
- * opened, or no message has moved, for this many ms. A link that was silent for this long is verified before it is
- * used.
+ * The time after which a link counts as stalled, ms. Queued messages and requests are handed back to the caller when
+ * their link has not opened in this time, because they can also travel without a link. Queued messages are also handed
+ * back when an open link has written nothing for this long.
+ *
+ * A link on which nothing has arrived for this long is verified before it is used again (see Outbound.verify()).
  */
 const LINK_TIMEOUT_MS = 1000;
 /** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
@@ -55,9 +57,9 @@ export interface LinkStats {
 }
 
 /**
- * Requests and replies between members, over one link per pair of caller and receiver. Messages use a second link,
- * because their receipts must not wait for the other program. A request runs at most once. Everything that one turn of
- * the event loop produces for a link leaves together, unless it is long.
+ * Carries requests and replies between members, over one link per pair of caller and receiver. A request runs at most
+ * once. Messages use a second link, so that their receipts come from the receiver's engine and do not wait for its
+ * program. The frames that one turn of the event loop produces for a link are written together, unless they are large.
  */
 export class Calls {
   readonly #host: CallsPort;
@@ -122,7 +124,8 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
-    // Flush early. Otherwise, in a long turn of the event loop, each side would be idle while the other works.
+    // Flush as soon as a full record's worth of data has arrived. If we waited for the end of a long turn of the event
+    // loop, each side would be idle while the other works.
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
@@ -244,8 +247,8 @@ export class Calls {
   }
 
   /**
-   * Retires a link. Queued requests move to a new one, in their order: the other program may only be blocked, and then
-   * its engine still opens links.
+   * Retires a link. If it is a link for requests, its queued requests move to a new link, in their order. That can
+   * succeed even if the other member's program is blocked, because its engine still accepts links.
    */
   #replace(link: Outbound, why: string): void {
     if (link.isForRequests && link.isWaiting && this.#outboundCount < LINKS_MAX) {

@@ -28,8 +28,8 @@ export abstract class Channel {
   }
 
   /**
-   * Adds the writes that the window allows. `wantsReceipt` applies to the last write. A side that `isBehind` grants no
-   * credit.
+   * Appends as many write commands as the flow-control window allows. With `wantsReceipt`, the last write asks for a
+   * receipt. `isBehind` means that our program has not consumed all received messages, so the sender gets no credit.
    */
   protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
     const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;

@@ -71,8 +71,10 @@ export class FrameWriter {
   }
 
   /**
-   * Takes the pieces of the next record, at most `bytesMax` bytes. It may take less than would fit, because a header is
-   * never split, and a full record ends with a whole frame, so that the receiver can keep a long frame without a copy.
+   * Removes and returns the pieces of the next record, at most `bytesMax` bytes. The record may end earlier for two
+   * reasons. First, a frame header is never split. Second, once the record has reached FULL_RECORD_BYTES, it ends with
+   * the current frame. The next frame then starts a new record, so a long frame is less likely to span two records,
+   * which the receiver would have to join by copying.
    */
   take(bytesMax: number): Uint8Array[] {
     const pieces: Uint8Array[] = [];

@@ -4,8 +4,8 @@ import type { LinkCommand } from './link-port.ts';
 import { type Handler, REQUESTS_OPEN_MAX } from './request.ts';
 
 /**
- * Maximum number of running requests of one service and link. It is above the caller's limit, because a request keeps
- * running when its caller has given up.
+ * Maximum number of running requests per service and link. It is above the caller's limit, REQUESTS_OPEN_MAX, because a
+ * caller that gives up on a request may send another while the first is still running here.
  */
 export const REQUESTS_RUNNING_MAX = 4 * REQUESTS_OPEN_MAX;
 /** A link that holds this much memory refuses further requests, which the caller then repeats. */

@@ -1,6 +1,6 @@
 // What the program's thread and the engine share to keep the leases of hosts (docs/internals/shards.md, "Quorum").
 
-/** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
+/** The length of a lease, ms. It counts from the time at which the host sent the probes that a quorum confirmed. */
 export const QUORUM_LEASE_MS = 1200;
 /** When a lease reaches this age, ms, it is renewed by probing the members that answered last time. */
 export const RENEW_MS = 400;
@@ -16,7 +16,7 @@ export interface LeaseRequest {
   /** The program's clock when it asked. The engine writes all times by that clock. */
   readonly nowMs: number;
   readonly quorums: readonly Quorum[];
-  /** The shared memory of a Confirmation for each member that the previous request did not name. */
+  /** The members that are new since the previous request, each with the shared memory of its Confirmation. */
   readonly added: ReadonlyMap<string, SharedArrayBuffer>;
 }
 

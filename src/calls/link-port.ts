@@ -27,7 +27,10 @@ export type LinkCommand =
       /** The other side is asked to confirm this record. */
       readonly wantsReceipt: boolean;
     }
-  /** For the engine's counters: the bytes of a link that it has handed over, and a REJECT code if there was one. */
+  /**
+   * Reports traffic to the engine's counters, for a link that the engine has handed over to another thread. `sent` and
+   * `received` are bytes, and `code` is the REJECT code if a record was rejected.
+   */
   | {
       readonly kind: 'count';
       readonly id: number;
@@ -44,7 +47,9 @@ export type LinkEvent =
   | { readonly kind: 'data'; readonly id: number; readonly data: Uint8Array; readonly credit: number }
   /** Confirms the oldest unconfirmed record with `wantsReceipt`. */
   | { readonly kind: 'receipt'; readonly id: number }
-  /** The link's session key may be derived from a key that was removed, so the link must accept nothing new. */
+  /**
+   * A key was removed from the keyring. The link's session key may derive from it, so the link must take no new work.
+   */
   | { readonly kind: 'expired'; readonly id: number }
   /** `isFault`: the other side has broken the protocol. */
   | { readonly kind: 'closed'; readonly id: number; readonly why: string; readonly isFault: boolean };

@@ -66,9 +66,9 @@ export class Outbound extends Channel {
   }
 
   /**
-   * Holds requests back until the other side confirms an empty record. A silent stream may have broken
-   * unnoticed: TCP has backed off in a partition, or a FIN was lost. A request that is written to it cannot
-   * be repeated, because it may have run.
+   * Checks that the link still works: sends an empty record, and holds requests back until its receipt arrives. A
+   * silent stream may have broken unnoticed, because TCP has backed off in a partition or a FIN was lost. A request
+   * written to such a stream could not be retried, because we could not tell whether it has run.
    */
   verify(): void {
     if (!this.isOpen || this.isInDoubt) return;
