@@ -5,8 +5,8 @@ interface RunningCall {
   readonly controller: AbortController;
   readonly instance: Instance<unknown>;
   /**
-   * The member that offers the call's address. When it dies, the call is aborted unless another member offers that
-   * address.
+   * A member that has an instance at the address that the call goes to. When this member dies, the call is aborted,
+   * unless another member has an instance of the service at the same address.
    */
   member: string;
 }

@@ -34,8 +34,8 @@ const FIELDS = ['run', 'http', 'tcp', 'everyMs', 'timeoutMs'];
 const EVERY_MS = 5000;
 const TIMEOUT_MS = 2000;
 /**
- * A flapping check needs several consecutive passes before its instance returns to the rotation, at most this many.
- * This many passes also clear its history of failures.
+ * The maximum number of consecutive passes that a flapping check needs before its instance returns to the rotation.
+ * After this many passes, the check's earlier failures are also forgotten.
  */
 const PASSES_MAX = 32;
 
@@ -90,9 +90,9 @@ function checkTcp(host: string, port: number, signal: AbortSignal): Promise<void
 }
 
 /**
- * Runs a check regularly, and reports when it starts to fail and when it works again. A failure is reported
- * at once. After each new failure the check needs twice as many passes in a row before it counts as working.
- * So an unstable instance cannot keep the cluster busy.
+ * Runs a check regularly, and reports when it starts to fail and when it recovers. A failure is reported at once. Each
+ * new failure doubles the number of consecutive passes that a recovery needs, so that a flapping instance cannot flood
+ * the cluster with status updates.
  */
 export class Checker {
   readonly #plan: CheckPlan;

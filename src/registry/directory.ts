@@ -24,7 +24,7 @@ export interface RegistryMember {
 /** Reads the name of a zone from the metadata of a member. */
 export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
-/** The registry's data for one member name. The name is that of a member, or has records in the map, or both. */
+/** The registry's data for one member name. It exists while the member is known or the map has records of that name. */
 interface Owner {
   readonly name: string;
   /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
@@ -119,8 +119,8 @@ export class Directory {
   }
 
   /**
-   * Returns the instance's own member while that member's instances are offered, or else another member with the same
-   * service at the same address.
+   * Returns a member that serves the instance's address. That is the instance's own member, as long as its instances
+   * are listed. Otherwise it is any other member that runs the same service at the same address.
    */
   memberAt({ name, member, host, port }: Instance<unknown>): string | undefined {
     if (this.hasMember(member)) return member;

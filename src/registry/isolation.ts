@@ -1,6 +1,8 @@
 import type { Clock } from '../util/clock.ts';
 
-/** Number of members that are pinged first, and the total number when one of the first pings is late. */
+/**
+ * A check first pings FIRST_PINGS members. If one of these pings is late, it pings more members, up to PINGS in all.
+ */
 const FIRST_PINGS = 3;
 const PINGS = 16;
 /** A ping is late after this time, ms. That is sooner than any member can be declared dead. */

@@ -17,7 +17,10 @@ export interface MassLossOptions {
  * The minimum cluster size for this protection. Smaller clusters can lose half of their members for ordinary reasons.
  */
 const MEMBERS_MIN = 10;
-/** Minimum number of lost members that do not run the failed service. */
+/**
+ * When the lost members share a service, at least this many members without that service must be lost too before we
+ * suspect our own network. With fewer, a failure of that service explains the losses (see #isOneService()).
+ */
 const OTHERS_MIN = 3;
 
 interface Loss {
@@ -42,9 +45,9 @@ export interface MassLossPort {
 }
 
 /**
- * Distinguishes a failure of this node's own network from failures of other members, and keeps the instances
- * of dead members while it suspects the former. It has two signs: most members were declared dead, or most do
- * not answer a ping after the first suspicion.
+ * Distinguishes a failure of this node's own network from failures of other members. While it suspects its own network,
+ * it keeps the instances of dead members in the rotation; this is called the protection. Either of two signs starts it:
+ * most members were declared dead, or most do not answer the pings that follow a suspicion.
  */
 export class MassLossGuard {
   readonly #options: Resolved<MassLossOptions>;
@@ -59,7 +62,10 @@ export class MassLossGuard {
   #lookAt = 0;
   /** Ends the protection's timer; undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
-  /** True while a majority has not answered the running check. `#isCutOff` says the same of the last complete check. */
+  /**
+   * `#isInDoubt` is true while the running IsolationCheck suggests that this node is cut off. `#isCutOff` is the result
+   * of the last completed check.
+   */
   #isInDoubt = false;
   #isCutOff = false;
   #isStopped = false;
@@ -164,8 +170,8 @@ export class MassLossGuard {
   }
 
   /**
-   * Ends the protection once enough members are back to show that our network works, so that the others must really be
-   * gone.
+   * Ends the protection once enough members are back to show that our network works. The members that are still missing
+   * must then really be dead.
    */
   #endIfOver(): void {
     if (this.#cancelEnd && !this.#isCutOff && !this.#isMany(this.#lost.size, this.#live.size)) this.#end();
@@ -210,8 +216,8 @@ export class MassLossGuard {
   }
 
   /**
-   * True when a single service explains the losses: without its members, only few are lost. Another member
-   * must be left to show that our network works.
+   * True when the failure of a single service explains the losses, which means that few of the members without that
+   * service are lost. It is false when no other member is live, because then nothing shows that our network works.
    */
   #isOneService(lost: readonly string[], live: readonly string[]): boolean {
     if (live.length === 0) return false;

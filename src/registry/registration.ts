@@ -22,7 +22,7 @@ import {
 import type { Meta, ServiceStatus } from './types.ts';
 
 /**
- * How long drain() waits until the others know, ms. In a cluster of 100 all members know after 1 s
+ * How long drain() waits for the new status to reach the other members, ms. In a cluster of 100, that takes 1 s
  * (docs/services.md).
  */
 const SPREAD_MS = 2000;

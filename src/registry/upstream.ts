@@ -151,7 +151,8 @@ export class Upstream<M = Meta> {
 
   /** @internal Chooses an instance for a retry. undefined when all have been tried. */
   pickOther(tried: ReadonlySet<string>): Call<M> | undefined {
-    // At most half of the instances can be ejected, so a retry must also skip those that it has already tried.
+    // Filter by `tried`, because ejection alone is not enough: at most half of the instances can be ejected, so one
+    // that has just failed may still be a candidate.
     for (const all of [this.#candidates(), this.#reachable()]) {
       const others = all.filter(({ id }) => !tried.has(id));
       if (others.length > 0) return this.#begin(this.#balance(others, this.#retries));
@@ -230,8 +231,8 @@ export class Upstream<M = Meta> {
   }
 
   /**
-   * The instances without a recent failure. Those with a warning are left out too, unless the rest would be
-   * less than half.
+   * Returns the instances that calls should go to: those that are not ejected. Instances with the status 'warning' are
+   * left out too, unless fewer than half of all instances would remain.
    */
   #preferred(all: readonly Instance<M>[], remoteMembers: ReadonlySet<string>): readonly Instance<M>[] {
     // Calls stay in our zone as long as an instance works there.
@@ -263,8 +264,8 @@ export class Upstream<M = Meta> {
   }
 
   /**
-   * Avoids an instance for a while. At most half of them are avoided, so that the others are not overloaded.
-   * The earliest failure is forgotten first.
+   * Ejects an instance, so that calls avoid it for EJECT_MS. At most half of the instances are ejected, so that the
+   * others are not overloaded. Beyond that share, the oldest ejection ends early.
    */
   #eject(id: string): void {
     const all = new Set(this.#reachable().map((instance) => instance.id));

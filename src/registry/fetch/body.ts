@@ -1,7 +1,10 @@
 /** The body of a request. Bytes can be sent again, but a stream can be sent only once. */
 export type Body = ArrayBuffer | ReadableStream | null;
 
-/** How much of a body of unknown kind is read to find its end. A stream may produce data without ever waiting. */
+/**
+ * Maximum number of bytes that peeked() reads while it looks for the end of a body. Without a limit, an endless stream
+ * that always has data ready would keep it reading for ever.
+ */
 const PEEK_BYTES_MAX = 1024 * 1024;
 
 let refusesStreams: boolean | undefined;
@@ -27,8 +30,9 @@ function isStream(body: unknown): boolean {
 }
 
 /**
- * Returns undefined when the request's body comes from a stream. It finds that out by trying a request mode that the
- * Fetch standard refuses exactly for such a body. Bun and Deno do not refuse it.
+ * Returns a copy of the request, or undefined when its body comes from a stream. The copy uses the mode 'no-cors',
+ * which the Fetch standard refuses exactly for stream bodies. Bun and Deno do not enforce that rule, so there this test
+ * detects nothing.
  */
 function withoutStream(request: Request): Request | undefined {
   try {

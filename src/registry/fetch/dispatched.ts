@@ -10,9 +10,9 @@ interface UndiciRequest {
 const CHANNEL = 'undici:request:create';
 
 /**
- * Calls `send`, and observes the request that Node's fetch() dispatches for `url` before it returns. `isWaiting`
- * is true while that request certainly waits for a connection. It is never true with another fetch(), or when
- * undici's fields change, so an unknown request counts as sent.
+ * Calls `send`, and observes the undici request that Node's fetch() dispatches for `url` during that call. The returned
+ * `isWaiting` is true while that request is known to be still waiting for a connection. With another implementation of
+ * fetch(), or if undici renames its fields, it is always false, so the request counts as sent.
  */
 export function dispatched<T>(url: URL, send: () => T): { readonly result: T; readonly isWaiting: () => boolean } {
   const requests: UndiciRequest[] = [];

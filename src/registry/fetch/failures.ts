@@ -6,7 +6,8 @@
 export type Failure = 'unsent' | 'closed' | 'broken' | 'caller';
 
 /**
- * Errors are identified by their fields, because under Jest those of fetch() are not instances of the global classes.
+ * Errors are identified by their fields. `instanceof` would fail under Jest, where the errors of fetch() are not
+ * instances of the global error classes.
  */
 type ErrorFields = Partial<NodeJS.ErrnoException> & { readonly errors?: readonly ErrorFields[] };
 

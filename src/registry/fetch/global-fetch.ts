@@ -11,8 +11,8 @@ const original: Fetch = globalThis.fetch;
 const inReplacement = new AsyncLocalStorage<true>();
 
 /**
- * Calls the current global fetch(), so that mocks and instrumentation see the request. When that leads back
- * here, because it is or wraps registry.fetch, the original one takes the call.
+ * Calls the current global fetch(), so that mocks and instrumentation see the request. If the global fetch() is or
+ * wraps registry.fetch, the call comes back here. That nested call goes to `original`, which ends the recursion.
  */
 export const globalFetch: Fetch = (input, init) =>
   fetch === original || inReplacement.getStore() ? original(input, init) : inReplacement.run(true, fetch, input, init);

@@ -8,7 +8,10 @@ export interface ServiceRequest {
   readonly body: Body;
   /** The arguments of the call, as the platform has parsed them into a Request. */
   readonly source: Request;
-  /** The first argument of fetch(). It is kept because a Request forwards aborts only until it is garbage-collected. */
+  /**
+   * The first argument of fetch(). If it is a Request, it must stay referenced: once it is garbage-collected, it no
+   * longer forwards the caller's abort to `source`.
+   */
   readonly input: string | Request;
   /** Options beyond the Fetch standard, such as undici's `dispatcher`. */
   readonly extensions: object;

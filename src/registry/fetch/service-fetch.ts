@@ -116,7 +116,8 @@ export class ServiceFetch {
         const isSafe =
           failure === 'unsent' || ((failure === 'closed' || failure === 'broken') && isIdempotent(request));
         if (!isSafe || hasStreamBody(request) || tries === TRIES_MAX) throw error;
-        // A healthy instance closes idle connections too, so the same instance is worth a retry on a new connection.
+        // Prefer an instance that has not been tried. If there is none and the connection was closed, retry one that
+        // has: a healthy instance closes idle connections too, and a new connection may succeed.
         const next =
           upstream.pickOther(tried.add(instance.id)) ?? (failure === 'closed' && upstream.pickOther(new Set()));
         if (!next) throw error;
@@ -171,8 +172,9 @@ export class ServiceFetch {
       return response;
     } catch (error) {
       release();
-      // A request that was still connecting counts as unsent. A dead machine does not refuse connections, so its member
-      // is declared dead before the connect times out.
+      // If the member was declared dead while the request was still connecting, the request counts as unsent and can be
+      // retried. This is usual for a dead machine: it does not refuse connections, so the dead declaration arrives
+      // before the connect timeout.
       if (controller.signal.aborted && !request.source.signal.aborted && isWaiting()) markUnsent(error);
       throw error;
     }
