@@ -34,9 +34,10 @@ const SEEN_MAX = 2 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
- * A leaf that has lost its core member also asks for the broadcasts from up to this many ms before that member's last
- * answer, because they may have been lost together with the core member. It goes back no further than DOUBT_MS before
- * it was first accepted, because earlier broadcasts do not concern it.
+ * A leaf that has lost its core member asks the next one for the broadcasts that it may have missed. It goes back this
+ * many ms before the lost member's last answer, because that member may have failed before it forwarded them. It never
+ * goes back further than DOUBT_MS before the leaf first attached, because earlier broadcasts were not meant for this
+ * leaf.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */
@@ -101,8 +102,9 @@ export interface LeafStats {
 }
 
 /**
- * The engine of a leaf. A leaf holds no list of members, and attaches to two core members that do (docs/leaves.md). One
- * of them sends it all broadcasts. Time and randomness are arguments, as in the engine of a member.
+ * The engine of a leaf. A leaf holds no member list. Instead it attaches to two core members, which are ordinary
+ * members of the cluster (docs/leaves.md). One of the two sends it all broadcasts. Time and randomness are passed in,
+ * as in the engine of a member.
  */
 export class LeafEngine {
   readonly name: string;
@@ -249,9 +251,9 @@ export class LeafEngine {
   }
 
   /**
-   * Sends a request to a core member, and to another if that member is lost. With `home` (a session from `homes`), only
-   * that core member is asked. `done` is called once. Returns false when too many requests are in flight, or `home` is
-   * gone.
+   * Sends a request to a core member, and retries it at another if that member is lost. If `core` is given (a session
+   * from `homes`), only that core member is asked. `done` is called once. Returns false when too many requests are in
+   * flight, or the session `core` has ended.
    */
   request(
     nowMs: number,
@@ -412,8 +414,9 @@ export class LeafEngine {
     for (const [requestId, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
-      // The member at this link may have run the request. A guide (a seed that only served to find core members) is an
-      // exception: we detach from it while it still works, so it had the same result as the next core member.
+      // The member at this link may already have run the request, so mark the retry as a repeat. The exception is a
+      // guide (see CoreLink.isGuide) that we release on purpose. It still works, so its result is the same as the next
+      // core member's.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);
@@ -485,8 +488,8 @@ export class LeafEngine {
     this.#search.places = places;
     if (this.#hasPlaces) return;
     this.#hasPlaces = true;
-    // Keep this member only as a guide unless it is one of our preferred ones. Otherwise all leaves would stay with the
-    // few seeds.
+    // Unless this member is one of our preferred ones, make it a guide, which we release once we have attached to
+    // those. Otherwise all leaves would stay with the few seeds.
     link.isGuide = !this.#search.prefers(link.address, LINKS);
     this.#search.begin(nowMs);
   }

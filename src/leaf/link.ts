@@ -19,7 +19,8 @@ export const HEARTBEAT_MS = 2000;
 const REPEAT_MS = 500;
 const HEARTBEATS_MAX = 5;
 /**
- * An answer that is full may have had to omit some ids. The next heartbeat then asks for the rest after this time, ms.
+ * The delay of the next heartbeat after an answer with the maximum number of broadcast ids, ms. It is short because the
+ * core member may have more ids than fitted into that answer.
  */
 const MORE_MS = 100;
 /** The list of other core members is renewed after this many heartbeats. */
@@ -44,15 +45,15 @@ export class CoreLink {
   /** True for the one core member that sends us all broadcasts. */
   isEager = false;
   /**
-   * True when we found this core member through a seed, and it is not one of the two that our name selects. It then
-   * only serves to find those.
+   * True for a guide: a core member that we reached as a seed, but that is not one of our two preferred core members,
+   * which are derived from the leaf's name. We stay attached to a guide only until we have found those two.
    */
   isGuide = false;
   /** The position, in the core member's log, of the last broadcast whose id we know. */
   #position: number;
   #heartbeats = 0;
   #unanswered = 0;
-  /** Number of unanswered heartbeats that were sent without asking for broadcasts. */
+  /** The number of heartbeats that were still unanswered when makeEager() was called, and so lack the eager flag. */
   #outdated = 0;
   #heartbeatMs: number;
   /** When the oldest unanswered heartbeat was sent. */
@@ -112,8 +113,8 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // This may be the answer to an earlier heartbeat. It must not hide the loss of the heartbeat that asks for
-    // broadcasts.
+    // This may answer a heartbeat from before makeEager(), while the heartbeat with the eager flag was lost. Send
+    // another at once, or the core member would not send us broadcasts until the next regular heartbeat.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

@@ -49,7 +49,7 @@ export class Search {
   /** The core members in our order of preference, which is derived from our name. */
   #places: readonly Address[] = [];
   readonly #trials = new Map<string, Trial>();
-  /** The core members that have not answered, each with the time until which it is asked last. */
+  /** The core members that have not answered. Each is skipped, or asked after all others, until the time given here. */
   readonly #silent = new Map<string, number>();
   /** Who is still to be asked, best first. */
   #left: Address[] = [];
@@ -111,8 +111,9 @@ export class Search {
   }
 
   /**
-   * Handles a core member's response to our hello. `attached` has the boot ids of the members that have accepted us,
-   * because the responder may be one of them under a second address. Returns false when we have not asked it.
+   * Handles a core member's response to our hello. Returns false when we have not asked that address. `attached` has
+   * the boot ids of the core members to which we are attached. They let us recognize one of those members when it
+   * responds from a second address.
    */
   onProof(nowMs: number, from: Address, message: LeafMessage, wanted: number, attached: readonly number[]): boolean {
     const key = formatAddress(from);

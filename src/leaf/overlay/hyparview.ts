@@ -86,8 +86,9 @@ const ASKED_FACTOR = 2;
 /** After this many refusals we wait for the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
- * The fraction of shuffles in a large group that also go to a contact. It is small because a single successful shuffle
- * merges two groups, and all members may have the same contact.
+ * Once the passive view is full, only this fraction of shuffles also goes to a contact or a lost neighbour. These extra
+ * shuffles merge groups that are separated. The fraction is small because one success is enough, and because all
+ * members may have the same contact, which must not be flooded.
  */
 const OUTSIDE_SHARE = 0.1;
 /** Number of shuffle replies that we accept after a shuffle. An earlier reply may still be in flight. */
@@ -176,8 +177,8 @@ export class HyParView {
   }
 
   /**
-   * Call it with the sender of each message: any message of a neighbour counts as a heartbeat. Returns false when the
-   * sender uses our name, or that of a neighbour with another address. Then drop the message.
+   * Call this with the sender of each message, because any message from a neighbour counts as a heartbeat. Returns
+   * false when the message must be dropped: its sender uses our name, or uses a neighbour's name from another address.
    */
   heard(nowMs: number, { name, address }: MemberRef): boolean {
     if (name === this.#port.self.name) return false;
@@ -424,8 +425,9 @@ export class HyParView {
   }
 
   /**
-   * Adds a neighbour. Returns the one that was evicted for it. `lonely` is a member that has just lost a neighbour in
-   * the same way, so it and the evicted one are introduced to each other.
+   * Adds a neighbour. If the active view is full, it evicts another neighbour and returns that one. `lonely` is the
+   * member that the new neighbour has evicted to make room for us. Both evicted members now lack a neighbour, so we
+   * suggest `lonely` to ours.
    */
   #add(nowMs: number, member: MemberRef, lonely?: MemberRef): MemberRef | undefined {
     if (this.#neighbourOf(member.name)) return undefined;

@@ -34,8 +34,8 @@ export class PassiveView {
   }
 
   /**
-   * Adds a member, or refreshes its entry. When the view is full, the member replaces one of `given`, the entries that
-   * we have just sent to another member, or else a random entry.
+   * Adds a member, or refreshes its entry. When the view is full, an entry is evicted: one of `given` if possible, and
+   * otherwise a random one. `given` lists the entries that we have just sent to another member in a shuffle.
    */
   add(nowMs: number, { member, ageMs }: Observation, given: readonly Observation[] = []): void {
     if (ageMs > AGE_MS_MAX) return;

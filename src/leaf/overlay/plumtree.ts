@@ -37,8 +37,8 @@ export interface TreeSettings {
   /** How long an announcement waits for further ones, so that they share a packet, ms. */
   readonly announceMs: number;
   /**
-   * A neighbour that has a message at least this many hops earlier than our tree neighbour replaces that neighbour in
-   * the tree.
+   * The threshold for shortening the tree, in hops. If a neighbour announces a message with at least this many fewer
+   * hops than the payload took, that neighbour replaces the payload's sender in the tree.
    */
   readonly shorterBy: number;
 }
@@ -87,9 +87,9 @@ interface Missing {
 }
 
 /**
- * Spreads broadcasts among neighbours (Plumtree: Leitão, Pereira, Rodrigues 2007). Some links form a tree, on
- * which payloads travel. On the others only announcements do. A member that hears of a message and does not
- * get it asks for it, and this link joins the tree. So the tree builds and repairs itself.
+ * Spreads broadcasts among neighbours (Plumtree: Leitão, Pereira, Rodrigues 2007). The eager links form a spanning tree
+ * and carry the payloads. The other, lazy links carry only announcements. If an announced message does not arrive, the
+ * member requests it from the announcer (a graft), which makes that link eager. So the tree builds and repairs itself.
  */
 export class Plumtree {
   readonly #port: TreePort;
@@ -181,8 +181,8 @@ export class Plumtree {
         // Sample the lateness only for payloads that we did not request. A requested one does not show when it would
         // have arrived by itself.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
-        // Shorten the tree only if we have not requested the message. A requested copy that is still on its way would
-        // make us prune its sender too, and we would lose both links.
+        // Shorten the tree only if we have not requested the message. Otherwise the requested copy would arrive as a
+        // duplicate and make us prune its sender. Shortening prunes this link too, so we would lose both.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);
       }
     }
