@@ -24,8 +24,9 @@ export interface Namespace {
 }
 
 /**
- * The adapter of one namespace. The base class implements requests and their responses. It would serve local clients
- * only after an await, so the methods that affect them are replaced with synchronous ones.
+ * The adapter of one namespace. The base class implements requests between servers and their responses. However, it
+ * applies an operation to local clients only after an await. So this class overrides the methods that affect local
+ * clients, and applies those operations synchronously.
  */
 export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpoint {
   protected override readonly uid: string;
@@ -153,8 +154,8 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
   }
 
   /**
-   * Tells the base class about all servers of the topic. By itself, it knows only those that it has heard from in this
-   * namespace.
+   * Tells the base class about all servers on the topic, by passing it a heartbeat from each. Otherwise it would know
+   * only the servers that have sent a message in this namespace.
    */
   #includeAllServers(): void {
     for (const [member, uid] of this.#bus.servers.list())

@@ -44,7 +44,8 @@ export class Bus {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
     const greet = ({ name }: Member): void => {
-      // Ask a returning member for its server, because a server that was paused does not know that we have dropped it.
+      // When a member returns, ask it for its server's id. If it was only paused, its server does not know that we have
+      // dropped it, and will not announce itself again at once.
       if (this.#last.has(name)) void this.servers.discover([name]);
       announce();
     };

@@ -5,8 +5,9 @@ import { textOf } from '../util/bytes.ts';
 import type { Envelope } from './batch.ts';
 
 /**
- * Matches the id of a server that uses one id in all namespaces, and also responds for namespaces that it does not
- * have. A server of version 0.1.2 has a different id in each namespace, and is known only in that namespace.
+ * Matches the ids of servers newer than version 0.1.2. Such a server uses one id in all namespaces, and also responds
+ * to requests for namespaces that it does not have. A server of version 0.1.2 has a separate id for each namespace, so
+ * it is tracked only by the adapter of that namespace.
  */
 const SERVER_ID = /^server-[\da-f]{8}$/;
 /** A server that is silent for this long is assumed to have closed, ms. Servers send a heartbeat every 5 s. */
