@@ -32,8 +32,8 @@ export function openPiscina(workerFile: string, options: PiscinaOptions): Piscin
 
 function loaderOf(workerFile: string): () => typeof Piscina {
   if (load) return load;
-  // Not written as an import of `createRequire`: webpack understands that, and would warn that it does not
-  // know the file.
+  // `createRequire` is not imported by name, because webpack would then analyse this `require` and warn that it cannot
+  // resolve the file.
   const require = nodeModule.createRequire(workerFile);
   load = (require(realPathOf(workerFile)) as { loadPiscina: () => typeof Piscina }).loadPiscina;
   if (!load) throw new Error(`${workerFile} belongs to another version of hearsay`);

@@ -6,14 +6,15 @@ import { openPiscina } from './piscina.ts';
 import { realPathOf, WORKER_FILE } from './worker-file.ts';
 
 /**
- * Large jobs are rare (a join, an exchange of a whole state) and short. So one thread is enough, and it may
- * end in between.
+ * Large jobs, such as a join or a full state exchange, are rare and short. So one thread is enough, and it exits after
+ * IDLE_MS without a job.
  */
 const THREADS = 1;
 const IDLE_MS = 30_000;
 /**
- * The thread gets a copy of the data, so that the job can be done here if the thread fails. Copying more than
- * this takes too long. Then the thread gets the memory itself, and if it fails, the job fails.
+ * The largest job whose data is copied to the pool's thread, bytes. Copying lets the calling thread redo the job if the
+ * pool's thread fails. Larger data would take too long to copy, so its buffers are transferred instead, and the job is
+ * lost if the thread fails.
  */
 const COPY_BYTES_MAX = 1024 * 1024;
 

@@ -17,8 +17,9 @@ function findWorkerFile(): string {
 }
 
 /**
- * The file from which an engine's thread starts. In the package, a loader with V8's code cache lies beside
- * the worker file (scripts/code-cache.ts). A copy of the worker file runs without it, and so do Bun and Deno.
+ * Returns the file from which an engine's thread starts. The package has a loader beside the worker file that uses V8's
+ * code cache (scripts/code-cache.ts), and that loader is preferred. The worker file itself is used when it was copied
+ * elsewhere without the loader, and on Bun and Deno.
  */
 export function engineFile(workerFile: string): URL {
   const cached = new URL(workerFile.replace(/\/worker\.cjs$/, '/worker-cached.cjs'));
