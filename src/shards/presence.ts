@@ -39,7 +39,9 @@ export class Presence {
   readonly #context: Context;
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
-  /** The highest generation whose claim is known to have surveyed this host, and so cannot have replaced its copies. */
+  /**
+   * The highest generation that is accounted for: its claim surveyed this host, or a check after a lapse covered it.
+   */
   #observed = 0;
   #isConfirmed = true;
   #hold: { readonly waiting: (() => void)[]; readonly cancel: () => void } | undefined;
