@@ -15,13 +15,16 @@ export function metricsToJson(metrics: readonly Metric[], now: Date): object {
     Counters: all('counter').flatMap(({ name, samples }) =>
       samples.map(({ labels, value }) => ({ Name: name, Count: value, Sum: value, Labels: labels })),
     ),
-    Samples: all('histogram', 'summary').map(({ name, samples }) => {
-      const [sum, count] = [part(samples, '_sum'), part(samples, '_count')];
-      return { Name: name, Count: count, Sum: sum, Mean: count === 0 ? 0 : sum / count, Labels: {} };
-    }),
+    Samples: all('histogram', 'summary').flatMap(seriesOf),
   };
 }
 
-function part(samples: readonly Sample[], suffix: Sample['suffix']): number {
-  return samples.find((sample) => sample.suffix === suffix)?.value ?? 0;
+/** One entry for each set of labels. Each set has one sum and one count, and both kinds are in the same order. */
+function seriesOf({ name, samples }: Metric): object[] {
+  const sums = samples.filter(({ suffix }) => suffix === '_sum');
+  const counts = samples.filter(({ suffix }) => suffix === '_count');
+  return counts.map(({ labels, value: count }, i) => {
+    const sum = (sums[i] as Sample).value;
+    return { Name: name, Count: count, Sum: sum, Mean: count === 0 ? 0 : sum / count, Labels: labels };
+  });
 }

@@ -1,3 +1,4 @@
+import { StringDecoder } from 'node:string_decoder';
 import type { Instance } from '../../index.ts';
 
 /** How many bytes of a value or message viewers see. */
@@ -7,7 +8,9 @@ const TEXT_MAX = 200;
 export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
   // Text has no control characters below the tab.
-  return start.some((byte) => byte < 9) ? undefined : Buffer.from(start).toString();
+  if (start.some((byte) => byte < 9)) return undefined;
+  // The decoder holds back a character that the cut has split.
+  return new StringDecoder().write(start);
 }
 
 /** `mail:25`. */
