@@ -11,14 +11,14 @@ import type { NodeStreams } from './node-streams.ts';
 import type { StreamAccount } from './stream-budget.ts';
 
 /**
- * Maximum number of messages of both sides on one stream: four for a delta push-pull (protocol §21.1), two for
- * everything else.
+ * Maximum number of messages on one stream, counting both directions. A delta push-pull needs four (protocol §21.1),
+ * and every other exchange needs two.
  */
 export const STREAM_MESSAGES_MAX = 4;
 
 /**
- * Maximum number of watch connections that we hold. We have only one predecessor, but earlier predecessors may have
- * vanished without closing theirs.
+ * Maximum number of watch connections (see CrashWatch) that we hold. Only our ring predecessor watches us, but earlier
+ * predecessors may have vanished without closing their connections.
  */
 export const WATCHERS_MAX = 8;
 
@@ -29,9 +29,9 @@ const NO_BYTES = new Uint8Array(0);
  * engine says so. The other side has `tcpTimeoutMs` for its first message, and the same time again until
  * everything is answered and read. Nothing that it sends can extend this.
  *
- * It answers with an error message for an encrypted frame when we have no keys, plain bytes where encryption is
- * required, a frame that is too long or that no key opens, and corrupt compression. It closes silently on anything
- * else. An initiator never answers.
+ * It answers with an error message in these cases: the frame is encrypted and we have no keys; it is plaintext and
+ * encryption is required; it is too long; no key decrypts it; or its compression is corrupt. On any other error it
+ * closes the stream silently. Only the accepting side sends such error messages.
  */
 export class AcceptedStream {
   readonly #connection: StreamConnection;
@@ -153,8 +153,8 @@ export class AcceptedStream {
   }
 
   /**
-   * True when the sender is a member or has a key. Only such senders may get all our rows in answer to the few bytes of
-   * a delta push-pull. This check scans all members.
+   * True when the sender is a member or has a key. A delta push-pull request of a few bytes can ask for all our rows,
+   * so only these senders get such an answer. This check scans all members.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;
@@ -162,7 +162,8 @@ export class AcceptedStream {
   }
 
   /**
-   * Sends an answer unless it is much longer than the request. For unknown senders, only our state may be that long.
+   * Sends an answer unless it is much longer than the request. The only long answer that an unknown sender can get is
+   * our full state, which does not pass through here.
    */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);

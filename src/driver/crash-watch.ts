@@ -18,9 +18,10 @@ const QUICK_ATTEMPTS = 4;
 const BLOCKED_MS = 5000;
 
 /**
- * Keeps an idle connection to one member (protocol §24.10). When a process ends, its operating system closes the
- * connection gracefully and refuses the next one. A crash is reported to the engine only when both happen, and only for
- * an end-to-end connection: a restarting proxy behaves the same way, and a firewall resets and refuses.
+ * Keeps an idle connection to one member, to detect its crash (protocol §24.10). When a process ends, its operating
+ * system closes the connection gracefully and refuses the next one. A crash is reported to the engine only when both
+ * happen, because a firewall also refuses connections, but resets the open one. The connection must also be end-to-end,
+ * because a restarting proxy looks exactly like a crashed process.
  */
 export class CrashWatch {
   readonly target: WatchTarget;

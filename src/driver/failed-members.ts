@@ -14,10 +14,10 @@ const QUICK_SEEKERS = 4;
 export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
 
 /**
- * Remembers failed members, so that a divided cluster becomes one again. memberlist forgets a dead member
- * after a while and never tries it again, so two halves that were separated for longer stay separated for
- * ever. A driver passes the events of its engine to this object, and from time to time looks for the
- * failed members (GossipEngine.reconnect).
+ * Remembers failed members, so that a partitioned cluster can merge again. memberlist forgets a dead member after a
+ * while and never tries it again, so two halves that were separated for longer stay separated for ever. A driver passes
+ * the events of its engine to this object, and from time to time tries to reconnect to the failed members
+ * (GossipEngine.reconnect).
  */
 export class FailedMembers {
   /** The failed members by name, oldest first. */
@@ -39,8 +39,8 @@ export class FailedMembers {
   }
 
   /**
-   * When this process of the member failed. An earlier process of the same name does not count. Call it before
-   * onEvent().
+   * Returns the time at which this member failed. Returns undefined unless the failed process had the same start time,
+   * so a restarted member does not match. Call it before onEvent(), which forgets members that are back.
    */
   failedMs({ name, startedMs }: FailedMember): number | undefined {
     const failed = this.#failed.get(name);
@@ -48,8 +48,8 @@ export class FailedMembers {
   }
 
   /**
-   * The failed members that we look for in this interval, the latest first: our random share, as one of
-   * `alive` members.
+   * Returns the failed members that we try to reconnect to in this interval, the latest failure first. The `alive`
+   * members share this work, so each picks only a random part of the list.
    */
   due(prng: Prng, nowMs: number, alive: number): FailedMember[] {
     const due: FailedMember[] = [];
@@ -65,7 +65,10 @@ export class FailedMembers {
     return [...this.#failed.values()].filter(({ atMs }) => atMs >= ms);
   }
 
-  /** Our share of a quick round, as one of `alive` members: the latest failure, and a random one. */
+  /**
+   * Returns the members to ping in a quick round: the one that failed last, and a random one. Only about QUICK_SEEKERS
+   * of the `alive` members take part in a round; the others get an empty list.
+   */
   some(prng: Prng, alive: number): FailedMember[] {
     if (prng.unit() * alive >= QUICK_SEEKERS) return [];
     const all = [...this.#failed.values()];
@@ -74,8 +77,8 @@ export class FailedMembers {
 }
 
 /**
- * Pause before the next attempt, ms. It is random within half an interval, so that the two halves of a healed
- * network do not both connect at the same moment.
+ * Pause before the next attempt, ms. It has a jitter of ±25 %, so that the two halves of a healed network do not both
+ * connect at the same moment.
  */
 export function rejoinPauseMs(intervalMs: number, prng: Prng): number {
   return intervalMs * (0.75 + prng.unit() / 2);

@@ -12,10 +12,7 @@ export interface MapDriverPort extends MemberSource, MapProblems, Pick<Replicato
   readonly clock: Clock;
   /** Announces that this node has maps. Once `done` is called, every change of a member is reported. */
   announce(done: () => void): void;
-  /**
-   * Sends a piece of state to a member. `sent` is called with the result; omit it when the result does not
-   * matter.
-   */
+  /** Sends a map replication message to a member. `sent` is called with the result; omit it if you do not need that. */
   send(message: StateMessage, sent?: (isWritten: boolean) => void): void;
 }
 
@@ -60,7 +57,7 @@ export class MapDriver {
     return map;
   }
 
-  /** Receives a piece of state from another member. */
+  /** Receives a map replication message from another member. */
   receive(from: string, bytes: Uint8Array): void {
     // Wake first, because a listener may throw.
     this.#wake();

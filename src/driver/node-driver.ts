@@ -15,9 +15,9 @@ import { STREAM_BYTES_MAX } from './stream-budget.ts';
 import type { NodeWorld } from './world.ts';
 
 /**
- * Drives one engine: passes it everything that arrives, and does what it asks for, in the order that its
- * class comment requires. It uses no clock, socket or process itself. So production, the load test, the
- * simulator and the tests all run this code.
+ * Drives one engine: passes it all input, and performs the I/O that it requests, in the order that the class comment of
+ * GossipEngine prescribes. It uses no clock, socket or process itself. So production, the load test, the simulator and
+ * the tests all run this code.
  */
 export class NodeDriver {
   readonly engine: GossipEngine;
@@ -34,8 +34,8 @@ export class NodeDriver {
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
   /**
-   * The driver's own heartbeat table. It exists only for a node whose sockets handle no heartbeats: in the simulator,
-   * and with a program's own transport.
+   * The driver's own heartbeat table. It exists only when the node's sockets do not handle heartbeats themselves, which
+   * is the case in the simulator and with a custom transport.
    */
   readonly #heartbeatTable: HeartbeatTable | undefined;
   readonly #stopHeartbeats: (() => void) | undefined;

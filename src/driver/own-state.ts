@@ -28,9 +28,9 @@ interface Answer {
 type Taker = (made: Made | Error) => void;
 
 /**
- * Our whole state as bytes for a stream. It is written and compressed only once for everybody who asks at the
- * same time, and kept until the table changes. This matters because a request of 29 bytes can ask for the
- * state of a hundred thousand members. States are made one after the other, in several turns.
+ * Encodes our full state for a stream. Concurrent requests share one encoded and compressed copy, which is cached until
+ * the member table changes. Without this sharing, each request of 29 bytes could make us encode a hundred thousand
+ * members. Only one state is encoded at a time, and the work is spread over several turns.
  */
 export class OwnState {
   readonly #engine: GossipEngine;
@@ -56,8 +56,8 @@ export class OwnState {
   }
 
   /**
-   * Passes our state to `done`, sealed as an answer. Everybody who gets the same state gets the same array. With keys,
-   * this means the same bytes under the same nonce, which reveals nothing to an observer.
+   * Passes our state to `done`, sealed as an answer. Everybody who gets the same state gets the same array. With
+   * encryption, the nonce is therefore reused. That is safe here, because the plaintext is the same too.
    */
   answer(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
     this.#make(state, (made) => {

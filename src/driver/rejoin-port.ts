@@ -9,6 +9,6 @@ export interface RejoinPort {
   /** Calls the engine, then does what it asks for. */
   turn<T>(step: (nowMs: number) => T): T;
   readonly prng: Prng;
-  /** The rejoin interval, ms; 0 = never look for seeds or failed members again. */
+  /** The rejoin interval, ms; 0 = never try to reconnect to seeds or failed members. */
   readonly intervalMs: number;
 }

@@ -10,12 +10,13 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
  */
 export const SOUGHT_AT_ONCE = 32;
 /**
- * Pinging the longest possible list of failed members takes this fraction of an interval, which equals the shortest
- * pause between rounds.
+ * The pings of a round are paced so that a full list of failed members takes this fraction of an interval. It equals
+ * the shortest pause between rounds, so a round ends before the next one begins.
  */
 const ROUND_SHARE = 0.75;
 /**
- * Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure.
+ * A quick round is an extra reconnect attempt soon after a failure. This is the initial pause between quick rounds, ms.
+ * Later the pause grows with the time since the failure.
  */
 const QUICK_MS = 1000;
 const QUICK_ROUNDS = 120;
@@ -36,8 +37,8 @@ export class Rejoiner {
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
   /**
-   * The earliest failure time of the members that have returned since the last quick round. Other members may have
-   * returned with them.
+   * Some members may have returned since the last quick round. This is the earliest time at which one of them had
+   * failed. Members that failed shortly before that time, or later, are pinged next, because they may be back too.
    */
   #absentSinceMs = Number.POSITIVE_INFINITY;
   /**

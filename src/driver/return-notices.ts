@@ -32,8 +32,8 @@ export class ReturnNotices {
     const { name, extensions, layers } = engine.config;
     const isSelfBack = this.#returned.delete(name);
     const stayed = engine.aliveCount - this.#returned.size;
-    // Send no notices when more members have returned than stayed. The smaller side of a partition has declared the
-    // larger one dead too, but the smaller side is the one that was away.
+    // Send no notices when more members have returned than stayed, because then we were on the smaller side of a
+    // partition. Each side has declared the other dead, but only the smaller side counts as having been away.
     const to = this.#returned.size > stayed ? [] : [...this.#returned].filter(() => prng.unit() * stayed < TELLERS);
     if (isSelfBack) to.push(name);
     this.#returned.clear();

@@ -12,16 +12,16 @@ const RETRY_FIRST_MS = 250;
  */
 export const SEED_WATCHERS = 3;
 /**
- * About this many members take part in the round of each interval, so that even a seed that few members have configured
- * is asked.
+ * About this many members take part in the round of each interval. The number is high so that a seed is contacted even
+ * if only a few members have it in their configuration.
  */
 export const SEED_ASKERS = 256;
 /** Maximum number of addresses that a round asks at the same time. It is also the total limit for a quick round. */
 export const JOINS_AT_A_TIME = 8;
 /**
- * An address that has answered this many times in a row without becoming a member's address is an alias of a member: a
- * load balancer, or a second interface. One answer is not enough, because a member that we list as dead refutes only
- * later.
+ * An address counts as an alias when it has answered this many joins in a row and still belongs to no live member. An
+ * alias leads to a member that advertises another address, for example through a load balancer or a second interface.
+ * One answer is not enough: it may come from a member that we list as dead and that has not refuted yet.
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
@@ -84,9 +84,11 @@ interface Round {
 }
 
 /**
- * Contacts the seeds whenever one of them is not a living member: a seed that has restarted, or that is on the other
- * side of a partition, is the way to the rest of the cluster. There is a round in each rejoin interval. For an interval
- * after a member has gone or a seed was missing, there is also a quick round each second.
+ * Contacts every seed that is not a live member. Such a seed may have restarted or be on the other side of a partition,
+ * and then it connects us to the rest of the cluster.
+ *
+ * One round of attempts runs in each rejoin interval. When a member fails or leaves, or a seed is missing, smaller
+ * quick rounds also run once a second for one interval.
  */
 export class SeedWatch {
   readonly #port: RejoinPort;

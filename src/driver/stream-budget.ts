@@ -4,7 +4,7 @@
  */
 export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 
-/** The part of one stream in the budget. */
+/** Tracks how much of the budget one stream uses. */
 export interface StreamAccount {
   /**
    * Reports that the stream holds this many bytes of a message. `isFixed` is true when it cannot free them now. If the
@@ -29,9 +29,9 @@ interface Entry {
 }
 
 /**
- * Limits the memory that others can make us use before we know who they are. One stream may carry a state of
- * many megabytes, so limits per stream and for their number would still allow gigabytes. When the budget is
- * exceeded, the host that uses most of it loses its largest stream.
+ * Limits the memory that unauthenticated peers can make us use. One stream may carry a state of many megabytes, so
+ * limiting only the size and the number of streams would still allow gigabytes. When the budget is exceeded, the host
+ * that uses most of it loses its largest stream.
  */
 export class StreamBudget {
   readonly #bytesMax: number;

@@ -6,7 +6,10 @@ import { type LinkWorld, PeerLinks } from './peer-links.ts';
 /** A link between two engines closes after this time without a message, ms, because each open link costs keepalives. */
 export const ENGINE_LINK_IDLE_MS = 10_000;
 
-/** Links of one kind with both of their halves on the engine's thread, so that they never wait for the program. */
+/**
+ * Runs the links of one kind, and the calls on them, entirely on the engine's thread. So they never wait for the
+ * program's thread.
+ */
 export class EngineCalls {
   readonly links: PeerLinks;
   readonly calls: Calls;

@@ -4,7 +4,10 @@ import { REJECT } from '../../wire/constants.ts';
 import type { LinkKeys } from '../../wire/link.ts';
 import { type LinkSession, type LinkStream, type Opened, PeerLink, TICK_MS } from './peer-link.ts';
 
-/** A link of requests whose handshake the engine has finished. It is plain data, so it can cross threads. */
+/**
+ * A request link (LINK.requests) after the engine has finished its handshake. It is plain data, so it can be passed to
+ * another thread.
+ */
 export interface Handover {
   readonly opened: Opened;
   readonly nonce: Uint8Array;
@@ -26,14 +29,14 @@ export interface HandedLinksPort {
 
 interface Handed {
   readonly link: PeerLink;
-  /** Passes the bytes since the last call, and a REJECT code, to the engine's counters. */
+  /** Reports a REJECT code, and the bytes transferred since the last report, to the engine's counters. */
   readonly report: (code: number) => void;
 }
 
 /**
- * Runs links of requests on the program's thread. A request needs the other program anyway, so passing through the
- * engines' threads would only add four thread hops to its round trip. Commands for all other links are passed to the
- * engine.
+ * Runs request links on the program's thread. A request is answered by the remote program, not by its engine, so
+ * routing it through both engines' threads would only add four thread hops to the round trip. Commands for all other
+ * links are passed to the engine.
  */
 export class HandedLinks {
   readonly #port: HandedLinksPort;

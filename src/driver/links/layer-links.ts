@@ -11,8 +11,8 @@ import { ENGINE_LINK_IDLE_MS, EngineCalls } from './engine-calls.ts';
 import type { PeerLinks } from './peer-links.ts';
 
 /**
- * How long a message waits for its link, ms. After that it gets a stream of its own. After a partition a new stream
- * works sooner than one that is in TCP's retransmission backoff.
+ * How long a message waits for its link, ms. After that the message is sent on a stream of its own. When a partition
+ * heals, a new stream works sooner than a link that is in TCP's retransmission backoff.
  */
 const LINK_WAIT_MS = 100;
 

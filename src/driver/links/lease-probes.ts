@@ -22,7 +22,7 @@ interface Contact {
 }
 
 /**
- * Renews the leases of all sets of shards of a host. A probe is an empty record, which the other engine confirms unless
+ * Renews the leases for all shard sets of this host. A probe is an empty record, which the other engine confirms unless
  * it has declared this member dead. Probes have links of their own, so that they never queue behind data.
  */
 export class LeaseProbes {
@@ -31,8 +31,8 @@ export class LeaseProbes {
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
   /**
-   * The program's clock minus ours. The delay of a LeaseRequest can make this offset too small, which only shortens a
-   * lease.
+   * The program's clock minus ours. A LeaseRequest that arrives late makes this estimate too small. That is safe,
+   * because it only shortens a lease.
    */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;

@@ -31,7 +31,7 @@ const FAULTS: Readonly<Record<number, string>> = {
   [REJECT.notEncrypted]: 'a record is not encrypted',
 };
 
-/** The state of a link of requests after its handshake. An empty key means no encryption. */
+/** The state of a request link (LINK.requests) after its handshake. An empty key means no encryption. */
 export interface LinkSession {
   readonly theirNonce: Uint8Array;
   readonly sendKey: Uint8Array;
@@ -45,19 +45,22 @@ export interface PeerLinkPort {
   readonly keys: LinkKeys;
   /** A link from which nothing arrives for this many ticks is closed. */
   readonly silentTicksMax: number;
-  /** Set for a link of requests. */
+  /** Set only for a request link. */
   readonly session?:
     | undefined
     | {
         /** Hands the link over to another thread. Returns true when that thread runs the link from now on. */
         handOver(session: LinkSession): boolean;
-        /** True while the other side's program is blocked. That program may be responsible for the keepalives. */
+        /**
+         * True while the other side's program is blocked. If its thread runs the link, no keepalives arrive during that
+         * time.
+         */
         isStalled(): boolean;
       };
-  /** False when the other side must get no receipt for a probe, because that would renew its lease. */
+  /** False when we must not acknowledge the other side's lease probes, because a receipt would renew its lease. */
   mayConfirm(): boolean;
   emit(event: LinkEvent): void;
-  /** Counts a link that is closed for a REJECT code. */
+  /** Records in the statistics that the link was closed because of this REJECT code. */
   reject(code: number): void;
   count(sent: number, received: number): void;
   forget(): void;
@@ -67,15 +70,15 @@ export type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
 export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'persist' | 'destroy'>;
 
 /**
- * One link after its hello: handshake, records, keepalive and the window. It is open when the first record of
- * the other side has arrived, which a replayed hello cannot produce.
+ * Runs one link after its hello message: the handshake, records, keepalives and flow control. The link counts as open
+ * only when the other side's first record has arrived. An attacker who replays a hello cannot produce that record.
  */
 export class PeerLink {
   readonly #opened: Opened;
   readonly #connection: LinkStream;
   readonly #port: PeerLinkPort;
   readonly #nonce: Uint8Array;
-  /** The session so far, while a link of requests is in its handshake. */
+  /** The session so far, while a request link is in its handshake. */
   #session: Omit<LinkSession, 'unread'> | undefined;
   /** The bytes of the acceptor's nonce that have arrived so far. */
   #greeting: Uint8Array = NO_BYTES;
@@ -106,7 +109,7 @@ export class PeerLink {
     this.#begin(theirs);
   }
 
-  /** Goes on after the handshake of a link of requests, on this thread or another. */
+  /** Continues a request link after its handshake, on this thread or another. */
   resume({ theirNonce, sendKey, receiveKey, unread }: LinkSession): void {
     const { keyring, nonces } = this.#port.keys;
     const keysOf = (key: Uint8Array): LinkKeys => ({

@@ -12,26 +12,28 @@ import type { Handover } from './handed-links.ts';
 import { type LinkSession, type Opened, PeerLink, TICK_MS } from './peer-link.ts';
 
 /**
- * The minimum number of silent ticks before a link is closed. A link may be silent for `tcpTimeoutMs`, but at least for
- * two keepalive intervals.
+ * A link is closed after `tcpTimeoutMs` of silence, but never before this many ticks. This minimum covers two keepalive
+ * intervals.
  */
 const SILENT_TICKS_MIN = 5;
 /**
- * The same minimum for a link of requests. It is higher, to give the other side time to announce that its program is
- * blocked.
+ * The same minimum for a request link (LINK.requests). It is higher, to give the other side time to announce that its
+ * program is blocked.
  */
 const SESSION_TICKS_MIN = 10;
 
 /** The side that makes and answers the calls on the links. */
 export interface LinkOwner {
   deliver(events: readonly LinkEvent[]): void;
-  /** Takes a link of requests away from the engine. Returns false when it cannot. */
+  /** Moves a request link off the engine's thread. Returns false when it cannot. */
   handOver?(link: Handover, connection: StreamConnection): boolean;
 }
 
 export type LinkWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'connect' | 'onLinkFault'>;
 
-/** The links of one owner, on the engine's thread. Those of LINK.program include the links of requests. */
+/**
+ * Manages the links of one owner on the engine's thread. The instance for LINK.program also manages the request links.
+ */
 export class PeerLinks {
   readonly #engine: GossipEngine;
   readonly #world: LinkWorld;
