@@ -26,8 +26,9 @@ export const STATUS_UNKNOWN = 255;
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
 /**
- * Why merge() stopped before the last record. The engine enlarges that arena and continues. With `refusal` it marks the
- * record as refused instead: its name or profile was made to collide with others, and more space does not help.
+ * Why merge() stopped before the last record. The engine enlarges the arena that is full, and continues. `refusal` is
+ * the exception: the record's name or profile was crafted to cause hash collisions, so more space would not help, and
+ * the engine marks the record as refused.
  */
 export const NEED = { none: 0, out: 1, rows: 2, names: 3, profiles: 4, refusal: 5, engine: 6 } as const;
 
@@ -204,10 +205,10 @@ export interface MemberTable extends Kernel {
   readonly slotOfOffset: number;
 
   /**
-   * Applies records [first, first + count) of the codec in order: alive (§9.2), suspect (§9.3), dead (§9.4)
-   * and node states (§7.6). An alive node state counts as alive, a left one as dead from itself, a dead or
-   * suspect one as suspected by us. Other kinds and records with the flag `refused` are skipped. The effects
-   * are listed in OUT (outCount; reset by each call). Returns the number of records that are done. When it is
+   * Applies records [first, first + count) of the codec in order: alive (§9.2), suspect (§9.3), dead (§9.4) and node
+   * states (§7.6). An alive node state is treated as an alive message, a left one as the member's own leave, and a dead
+   * or suspect one as a suspicion raised by us. Other kinds and records with the flag `refused` are skipped. The
+   * effects are listed in OUT (outCount; reset by each call). Returns the number of records that are done. When it is
    * less than `count`, `need` says what to enlarge (or that OUT must be emptied) before the next call.
    *
    * The engine runs callbacks (alive filter and CIDR filter) before this call, and sets RECORD_FLAG.refused.
@@ -218,16 +219,19 @@ export interface MemberTable extends Kernel {
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
   /**
-   * Merges the records of one datagram up to the first that needs a decision of the engine (js/fast-merge.ts), and
-   * returns true when it has merged all of them. Otherwise pass the whole datagram to merge(). Its changes are only in
-   * the journal, where TABLE.unread counts them. The engine acts on them before it calls anything else.
+   * Merges the records of one datagram, and stops before the first one that needs a decision of the engine
+   * (js/fast-merge.ts). Returns true when all records were merged. If it returns false, pass the whole datagram to
+   * merge().
+   *
+   * absorb() lists its changes only in the journal, and TABLE.unread counts them. The engine must handle these changes
+   * before it makes any other call.
    */
   absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean;
 
   /**
-   * Like merge() for one local decision without a record: `kind` is MESSAGE.suspect or MESSAGE.dead, about
-   * `slot` at `incarnation`, from ourselves. (While TABLE.leaving is set, dead about our own slot means that
-   * we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
+   * Applies an accusation of our own, as merge() does for a received one. It accuses the member in `slot` at
+   * `incarnation`; `kind` is MESSAGE.suspect or MESSAGE.dead. (While TABLE.leaving is set, dead about our own slot
+   * means that we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence?: number): number;
 
@@ -305,11 +309,10 @@ export interface BroadcastQueue extends Kernel {
   enqueue(count: number): number;
 
   /**
-   * Passes on changes that merge() has listed: encodes and queues the updates of those that the engine has
-   * marked (CHANGE.update), from change `first` on. `codec` has the records that caused them. An alive message
-   * is written from the row, an accusation names the accuser of its record. Uses the section `in`. Stops
-   * before an update that does not fit, unless it `mayEvict` others. Returns the first change that is not
-   * done.
+   * Queues updates for the changes that merge() has listed, starting at change `first`. It takes only the changes that
+   * the engine has marked (CHANGE.update). `codec` holds the records that caused the changes. An alive message is
+   * written from the row, an accusation names the accuser of its record. Uses the section `in`. When an update does not
+   * fit, it evicts other entries if `mayEvict` is set, and stops otherwise. Returns the first change that is not done.
    */
   relay(table: MemberTable, codec: PacketCodec, first: number, mayEvict: boolean): number;
 
@@ -329,13 +332,14 @@ export interface BroadcastQueue extends Kernel {
 }
 
 /**
- * Fingerprints of a member table. With them two nodes find the rows in which they differ, and exchange only few bytes.
+ * Fingerprints of a member table. They let two nodes find the rows in which they differ by exchanging only a few bytes.
  * The content is needed for one call only, so all engines of a thread may share one.
  *
- * The item of a row has 64 bits. Its name half is the upper half of the SipHash of the name. Its state half is a hash
- * of name, profile, incarnation, status, capability flags and salt. For a suspect row, profile and capability flags are
- * left out. Dead and left rows have no item: two nodes may have learned of a death differently and forget it at
- * different times, and they need not reconcile that. The interners keep the keyed hashes of names and profiles.
+ * Each row is hashed to a 64-bit item with two halves. The name half is the upper half of the SipHash of the name. The
+ * state half is a hash of name, profile, incarnation, status, capability flags and salt. For a suspect row, profile and
+ * capability flags are left out. Dead and left rows have no item: two nodes may have learned of a death differently and
+ * forget it at different times, and they need not reconcile that. The interners keep the keyed hashes of names and
+ * profiles.
  */
 export interface Digest extends Kernel {
   /** Maximum number of rows of a table. */
@@ -418,7 +422,7 @@ export interface Delta extends Kernel {
  */
 export interface MapRecords {
   /**
-   * Decodes the records that begin at `at`; sequences and times are differences there. Returns the offset
+   * Decodes the records that begin at `at`. Their sequence numbers and times are delta-encoded. Returns the offset
    * after the last one, or -REJECT (truncated, malformed); then `fields` is undefined.
    */
   index(message: Uint8Array, at: number, count: number, fields: Int32Array): number;

@@ -40,8 +40,8 @@ export const HEADER = {
   /** Incremented for each row that has changed in a way that readers can see. */
   changeCount: 48,
   /**
-   * Only for member tables: incremented, in the old arena too, when the table or one of its interners moves
-   * to another arena.
+   * Used only by member tables. It is incremented, in both the old and the new arena, when the table or one of its
+   * interners moves to another arena.
    */
   arenaEpoch: 52,
 } as const;
@@ -121,9 +121,9 @@ export const PACKET = {
   stride: 48,
 } as const;
 /**
- * One decoded message. Offsets are absolute in the codec's arena; when a length is 0, so is the offset. Only
- * pings have a source address, and only alive messages and node states have layers, so both use the same
- * word.
+ * One decoded message. Offsets are absolute in the codec's arena; when a length is 0, so is the offset.
+ * `sourceIpOffset` and `layers` share one word, because no message has both: only pings have a source address, and only
+ * alive messages and node states have layers.
  */
 export const RECORD = {
   kind: 0, // u8: message type byte; 6 = one node state of a push/pull body
@@ -248,8 +248,9 @@ export const ROW_FLAG = {
   evidence: 48,
 } as const;
 /**
- * A row with its name and profile, which stays valid when the table changes (MemberTable.copyRows). These are
- * indexes of 32-bit words. The name and then the profile follow, each padded with zeros to whole words.
+ * A copy of a row with its name and profile (MemberTable.copyRows). The copy stays valid when the table changes. The
+ * values below are indexes of 32-bit words. The name and then the profile follow, each padded with zeros to whole
+ * words.
  */
 export const ROW_COPY = {
   type: 0, // given by the caller

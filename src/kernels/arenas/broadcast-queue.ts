@@ -188,7 +188,7 @@ export function indexShift(buckets: number): number {
 }
 
 function indexBucketsFor(capacity: number): number {
-  // Use a shift, because `**` would give a double, and V8 would box every offset that is calculated from it.
+  // Use a shift, because `**` would give a double, and V8 would then box every offset calculated from that double.
   return (1 << (32 - Math.clz32(2 * capacity - 1))) >>> 0;
 }
 

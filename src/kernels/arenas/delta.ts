@@ -9,7 +9,9 @@ export interface DeltaArenaOptions {
   readonly capacity: number;
   /** Longest block. Default 32 KiB. */
   readonly blockBytes?: number;
-  /** How many strings of a block later rows can refer to; a power of two. Default 1024. */
+  /**
+   * Size of a block's dictionary, which lets later rows refer to earlier strings. Must be a power of two. Default 1024.
+   */
   readonly dictionaryCapacity?: number;
   readonly shared?: boolean;
 }

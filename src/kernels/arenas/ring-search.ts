@@ -6,9 +6,9 @@ import type { MemberTable } from '../contract.ts';
 import { ROW, TABLE } from '../layout.ts';
 
 /**
- * A member's rank for the slices, calculated from its position on the ring. The highest bits are the slice, and the
- * member with the lowest rank in a slice leads it. The rank is independent of the order on the ring, so a ring probe
- * usually takes updates to another slice.
+ * Returns a member's rank, which is a hash of its ring position. The highest bits of the rank select the member's
+ * slice, and the member with the lowest rank in a slice is its leader. Ring neighbours have unrelated ranks, so a ring
+ * probe usually carries updates into another slice.
  */
 export function sliceRank(position: number): number {
   return mixBits(position ^ 0x9e3779b9);

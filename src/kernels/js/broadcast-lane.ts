@@ -119,8 +119,8 @@ export class BroadcastLane {
       const entry = order[position] as number;
       if (this.#isIn(entry, STATE_FRESH) && (last < 0 || this.#isBefore(last, entry))) last = entry;
     }
-    // The positions that leave the sorted part here refer to freed entries, or to reused ones that are listed a second
-    // time.
+    // Shrinking the sorted part here loses no live entry. Each position that is cut off refers to a freed entry, or to
+    // a reused entry that is listed again in the unsorted part.
     u32[this.#sortedWord] = end > 0 && last === lastSorted ? end - 1 : end;
     this.remove();
     return last;

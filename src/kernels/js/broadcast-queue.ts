@@ -52,14 +52,14 @@ const USER_CREDIT = QUEUE.userCredit >> 2;
  * The TypeScript twin of the broadcast queue, and its specification: `native/kernels/broadcast_queue.hpp`
  * must leave the same bytes.
  *
- * How the two lanes share a packet: membership updates come first, and user messages get the rest, as in
- * memberlist. But busy membership updates must not block user messages. So while a user message waits that
- * fits into a packet, each packet adds its share, limit x userShare / 256, to a credit (at most the limit).
- * When the credit covers the smallest waiting message, this many bytes are first kept free of membership
- * updates. What the user lane then uses is subtracted from the credit, and what it does not use goes back to
- * membership updates. So at least one user message leaves per (smallest length + 2) / share packets, however
- * busy the membership lane is. With userShare 0, or with an empty user lane, the packets are exactly those of
- * memberlist.
+ * The two lanes share a packet as in memberlist: membership updates come first, and user messages get the rest. But a
+ * busy membership lane must not starve user messages, so the user lane earns credit. While a user message that fits
+ * into a packet is waiting, each packet adds a share of limit x userShare / 256 bytes to the credit, up to the packet
+ * limit. Once the credit covers the smallest waiting message, the credited bytes are reserved for the user lane. The
+ * bytes that it uses are subtracted from the credit, and membership updates may fill the rest of the reservation.
+ *
+ * So at least one user message is sent every (smallest length + 2) / share packets, however busy the membership lane
+ * is. With userShare 0, or with an empty user lane, the packets are exactly those of memberlist.
  */
 export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> implements BroadcastQueue {
   readonly backend = 'js';

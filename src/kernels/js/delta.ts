@@ -36,10 +36,13 @@ const CHECKSUM_BYTES = 4;
  *   checksum u32 (lower half of XXH3-64 of the rest) | rows varint | bytes of names and addresses varint |
  *   five column lengths | columns
  *
- * The columns are: flags; names (bytes shared with the one before, own bytes); incarnations and capability flags;
- * addresses and ports; layers (u32) with versions, and metadata (0 and the string, or its number in the dictionary plus
- * one). A row that is not alive is name, status and incarnation. In version 2 an alive row with capability flags may
- * have flag 1: its start time follows the capability flags.
+ * The five columns are: (1) flags; (2) names, each as the length of the prefix shared with the previous name, then the
+ * remaining bytes; (3) incarnations and capability flags; (4) addresses and ports; (5) strings, which hold the layers
+ * (u32) with the versions, and the metadata. A string is written as 0 followed by the string itself, or as its
+ * dictionary index plus one.
+ *
+ * A row that is not alive has only a name, a status and an incarnation. In version 2, an alive row with capability
+ * flags may set flag 1, which means that its start time follows the capability flags.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';

@@ -218,8 +218,8 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
 
   /**
    * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell. Returns the
-   * check value of the item. There are four cells and not three, to make it rarer that two items have exactly the same
-   * cells, and so cannot be separated. In small sketches this is the usual reason for failure.
+   * check value of the item. Two items with exactly the same cells cannot be separated, which is the usual reason why a
+   * small sketch fails to decode. Using four cells instead of three makes this rarer.
    */
   #place(state: number, name: number, quarter: number): number {
     const hash = this.#hash;

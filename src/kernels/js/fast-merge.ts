@@ -10,8 +10,9 @@ import { isRecordAt, sameBytes } from './profile-draft.ts';
 const WATCHED = [TABLE.selfSlot, TABLE.successor, TABLE.predecessor, TABLE.leader] as const;
 
 /**
- * True when the records of a datagram are all alive messages, leaves and confirmed deaths, the journal has space for
- * them, and the sender is a living member: our leader, or the origin of the first update.
+ * True when a datagram qualifies for merging without the engine. It must contain only alive messages, leaves and
+ * confirmed deaths, and the journal must have space for all of them. Its sender must be a live member, and either our
+ * slice leader or the origin of the first update.
  */
 export function isCommonDatagram(
   rows: MemberRows,
@@ -41,8 +42,11 @@ export function isCommonDatagram(
 }
 
 /**
- * True when the record at `at`, which claims a status for the member in `slot` (-1 = unknown), changes nothing, or
- * makes only a change that the engine can handle later, without the record.
+ * True when the table may merge a record without the engine. That is the case when the record changes nothing, or when
+ * the engine can handle the change later from the journal, without seeing the record.
+ *
+ * `at` is the offset of the record, and `claim` is the status that it reports. `slot` is the slot of the member that it
+ * is about, or -1 for an unknown member.
  */
 export function isCommonUpdate(
   rows: MemberRows,

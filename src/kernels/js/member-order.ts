@@ -8,8 +8,8 @@ import type { MemberRows } from './member-rows.ts';
 const PRNG = HEADER.prng >>> 2;
 
 /**
- * Goes through the members of a table: probing in rounds, with the removal of old dead members (§11.1,
- * §14.3), and random choices.
+ * Selects members of a table, either round-robin for probing (§11.1) or at random. At the end of each probe round it
+ * also reaps members that have been dead for long (§14.3).
  */
 export class MemberOrder {
   readonly #rows: MemberRows;

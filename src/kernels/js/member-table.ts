@@ -314,7 +314,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      // A hearsay process must exceed its predecessor's incarnation, so that no late accusation applies to it.
+      // A hearsay process at a new address must use a higher incarnation than the previous process of that name.
+      // Otherwise a late accusation of the old process would apply to the new one.
       if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
@@ -387,9 +388,10 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the start time
-   * if we do not know them yet (we may have heard of the member through one that does not pass them on). A change of
-   * only the layers or the start is not passed on as an update. Returns NEED.none, or the resource that has run out.
+   * Takes new details from an alive message at an incarnation that we already know. It takes newer capability flags. It
+   * also takes the layers and the start time if we lack them, which happens when we heard of the member through a node
+   * that does not forward them. A change of only the layers or the start time is not gossiped. Returns NEED.none, or
+   * the resource that has run out.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -540,9 +542,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // Under overload all members announce pauses. Only their ring neighbours need the pause level, and heartbeats bring
-    // it to them, so it is not gossiped. A member of another profile announces no level. So a level that is claimed for
-    // such a member is forged, and must be gossiped so that the member can refute it.
+    // A change of only the pause level is not gossiped: under overload all members announce pauses, and only their ring
+    // neighbours need the level, which they get from heartbeats. The exception is a member without the fast profile. It
+    // never announces a level, so the level must be forged, and we gossip it so that the member can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);

@@ -43,8 +43,8 @@ export const UPDATE_FLAG = {
 
 /**
  * The incarnation with which an update is compared. If it is more than LEAP_MAX above the known one, it is reduced to
- * that distance, so that the member can still refute it. A node that missed such a forged update must receive the
- * refutation twice.
+ * that distance, so that the member can still refute it. If a node has missed such a forged update, the refutation is
+ * too far ahead for it as well, so that node must receive the refutation twice.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
   // Math.min() would return a double, which makes the following code slower.
@@ -94,8 +94,8 @@ export function supersedes(
     case STATUS.dead:
     case STATUS.left:
       if (newIncarnation < knownIncarnation) return PRECEDENCE.ignore;
-      // A member that was declared dead may in fact have left, or an operator may give it up. No other update replaces
-      // "dead" at the same incarnation.
+      // A member that was declared dead may in fact have left, or an operator may force it to leave. No other update
+      // replaces "dead" at the same incarnation.
       if (knownStatus === STATUS.dead) {
         // The member has come back and died again. A late update about its return must not revive it (§19.23).
         const isLater = newIncarnation > knownIncarnation && (updateFlags & UPDATE_FLAG.extended) !== 0;
@@ -133,8 +133,9 @@ export function extSupersedes(
 }
 
 /**
- * True when other members know different capability flags of us at our own incarnation, which are not older than ours.
- * Those flags come from a previous process of this node. Our own flags would never replace them, so we have to refute.
+ * True when an alive message at our own incarnation claims capability flags for us that differ from ours and are not
+ * older. Such flags come from a previous process of this node. Other members would never replace them with our current
+ * flags, so we have to refute.
  */
 export function extContradicts(ownExt: number, claimedExt: number): boolean {
   if (ownExt === 0 || claimedExt === 0 || claimedExt === ownExt) return false;

@@ -55,8 +55,8 @@ class Strings {
 }
 
 /**
- * The twin of native/kernels/row_copier.hpp. It needs only the arenas, so it also reads those of another
- * thread. A row that is being written yields a wrong copy, but no error.
+ * The TypeScript twin of native/kernels/row_copier.hpp. It needs only the arenas, so it can also read a table that
+ * another thread owns. Copying a row while that thread writes it yields an inconsistent copy, but never throws.
  */
 export class RowCopier {
   readonly table: Int32Array;
@@ -129,7 +129,7 @@ export class RowCopier {
         const { words, at } = copy;
         const row = rows + slot * (ROW.stride >> 2);
         const profile = entries + (table[row + (ROW.profileId >> 2)] as number) * (INTERNER_ENTRY.stride >> 2);
-        // The generation in the status shows when another member uses the slot.
+        // The status word includes the row's generation, so it also changes when another member takes the slot.
         const isSame =
           words[at + ROW_COPY.profileHash] === profiles[profile + (INTERNER_ENTRY.hash >> 2)] &&
           words[at + ROW_COPY.status] === ((table[row + (ROW.status >> 2)] as number) & STATUS_BITS) &&
