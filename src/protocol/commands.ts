@@ -132,8 +132,8 @@ export class Commands {
     const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
-    // A layer's wrapping protects against replay only when there are keys. Without keys, a message that is too long
-    // with the wrapping is sent unwrapped.
+    // Without keys, a message that the layer's wrapping would make too long is sent unwrapped. This loses no replay
+    // protection, because the wrapping provides it only with keys.
     const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;

@@ -60,8 +60,8 @@ export class GossipEngine {
   #nextEvent = 0;
   #hasStarted = false;
   /**
-   * The capability flags that are encoded in the standing ack (the prepared ack with which the offload answers pings),
-   * 0 = none.
+   * The capability flags in the standing ack; 0 = there is none. The standing ack is a pre-encoded ack with which the
+   * heartbeat offload answers pings without the engine.
    */
   #ackExt = 0;
 
@@ -289,7 +289,7 @@ export class GossipEngine {
     return this.#parts.commands.ping(nowMs, name, at);
   }
 
-  /** Joins a member that has failed, if a process with its name answers at this address. */
+  /** Tries to reconnect to a failed member: pings its address, and joins it if a process with its name answers. */
   reconnect(nowMs: number, name: string, address: Address): void {
     this.#advance(nowMs);
     this.#parts.reconnect.seek(nowMs, bytesOf(name), address);
@@ -578,7 +578,7 @@ export class GossipEngine {
     return { bytes, more: answer[0] === MESSAGE.sync };
   }
 
-  /** Keeps the standing ack up to date. While updates wait, acks carry them, so the engine has to answer. */
+  /** Updates the standing ack. It is withdrawn while updates are queued, because only the engine piggybacks them. */
   #offerAck(): void {
     const { layers, queue, responder, ring, self, timers } = this.#parts;
     const ext = queue.isEmpty ? self.ext : 0;

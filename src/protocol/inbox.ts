@@ -225,8 +225,9 @@ export class Inbox {
   }
 
   /**
-   * Handles senders that contradict our row about them at the same incarnation. Such a sender is a new process, which
-   * no digest reveals. So we send it our row, which it then refutes (protocol §19.22).
+   * Handles a sender whose alive message contradicts our row about it at the same incarnation. Such a sender has
+   * restarted, and the digests do not reveal that. So we send it our row, which it then refutes with a higher
+   * incarnation (protocol §19.22).
    */
   #settleDisputes(start: number, end: number): void {
     const { members } = this.#context;
@@ -239,9 +240,9 @@ export class Inbox {
   }
 
   /**
-   * Handles an accusation of us, or of another member, at an old incarnation. The accuser has missed the refutation,
-   * and gossip does not repeat updates. Resend the refutation, or the accuser would soon declare the member dead.
-   * `incarnation` is ours.
+   * Resends a refutation to an accuser that has missed it, which shows in an accusation at an old incarnation. The
+   * accused may be this node or another member. Gossip will not repeat the refutation, so without this the accuser
+   * would soon declare the member dead. `incarnation` is our own incarnation.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;

@@ -93,7 +93,8 @@ export interface LayerLimits {
   readonly ackBytes?: number | undefined;
   /**
    * Also accepts messages from addresses without a known member. This is useful because a member that has just joined
-   * is known to only a few others. All these addresses together count as one member. Default false.
+   * is known to only a few others. For the `perSecond` limit, all these addresses together count as one member. Default
+   * false.
    */
   readonly takesStrangers?: boolean | undefined;
 }
@@ -264,9 +265,9 @@ export interface LayerPort {
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Spreads a message in two hops. Its origin passes `firstHop`, which goes to the slice leaders, and each
-   * leader then calls this with `secondHop` alone. `secondHop` goes to the members of the caller's slice that have
-   * maps. The origin sends it only if it leads a slice itself.
+   * @internal Spreads a message in two hops. The member where it originates passes both bodies, and `firstHop` goes to
+   * the slice leaders. Each leader then calls this again without `firstHop`. `secondHop` goes to those members of the
+   * caller's slice that have maps. The origin sends `secondHop` only if it leads a slice itself.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   /**
@@ -308,8 +309,9 @@ export interface LayerPort {
    */
   sendPlainBroadcast(to: MemberRef, id: string, origin: string, payload: Uint8Array): void;
   /**
-   * A layer with `takesStrangers` may answer an unknown sender with as many bytes as it got from there. Call this when
-   * the sender has proven its address: then the layer may keep `unknownSender` and send it anything.
+   * Lifts the limit on answers to an unknown sender. A layer with `takesStrangers` may normally send such a sender only
+   * as many bytes as it has received from it. Call this when the sender has proven its address. The layer may then keep
+   * `unknownSender` and send it anything.
    */
   vouch(unknownSender: MemberRef): void;
   /** Call this when the layer is done with a sender for which it called vouch(). */

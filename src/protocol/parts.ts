@@ -211,8 +211,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
-    // Announce ourselves. The member that we joined through informs only its own zone. And if we lead a slice as soon
-    // as we join, it does not inform that slice.
+    // Announce ourselves in two cases in which our seed's announcement is not enough. A seed in another zone informs
+    // only its own zone. And if we lead a slice as soon as we join, the seed does not inform that slice.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });

@@ -105,8 +105,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly stopwatch: Stopwatch | undefined;
   /**
-   * True when this process runs many members, as in a load test. These members then do not announce the pauses of the
-   * process, because all of them would send an update to all others at the same moment.
+   * True when this process runs many members, as in a load test. Its members then do not announce pauses of the
+   * process. One pause would affect all of them, so each would send an update to all others at the same moment.
    */
   readonly sharesProcess: boolean;
   /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
@@ -188,9 +188,9 @@ const INTEGERS = {
 } as const satisfies Partial<Record<keyof EngineConfig, readonly [number, number]>>;
 
 /**
- * Copies the settings to an object with a fixed shape. An object that was made by spreading is stored by V8 in
- * dictionary mode, separately for each engine, and every read of it is slow. With a thousand engines in a process this
- * took one twentieth of all time.
+ * Copies the settings to an object with a fixed shape. V8 stores an object that was made by spreading in dictionary
+ * mode, separately for each engine, so every read of it is slow. With a thousand engines in a process, those reads
+ * would take 5 % of the CPU time.
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {

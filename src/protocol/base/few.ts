@@ -1,6 +1,6 @@
 /**
- * A list in order of insertion that nearly always has at most one entry. It needs less memory and time than a
- * Map, which makes a new table after every few entries.
+ * An insertion-ordered list, optimized for the usual case of at most one entry. It needs less memory and time than a
+ * Map, which reallocates its hash table after every few insertions.
  */
 export class Few<T> {
   #first: T | undefined;

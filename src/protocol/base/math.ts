@@ -24,11 +24,13 @@ export function retransmitLimit(mult: number, n: number): number {
 }
 
 /**
- * How many times a member sends one update, membership or user broadcast, in a table of n entries. This is memberlist's
- * number, or more if an epidemic could otherwise miss somebody: with ln n + c transmits by each of n members, all are
- * reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c = 7 one member in a thousand is
- * missed, without packet loss. From about a hundred members on, the two numbers agree (lan). In smaller clusters,
- * memberlist leaves the rest to the next push/pull, which may come half a minute later.
+ * How many times a member sends one membership update or user broadcast, in a table of n entries. This is memberlist's
+ * number, raised where gossip could otherwise miss a member. If each of n members transmits ln n + c times, all are
+ * reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c = 7 and no packet loss, about one
+ * update in a thousand misses a member.
+ *
+ * With the lan profile, the two numbers agree from about a hundred members on. In smaller clusters, memberlist leaves
+ * missed members to the next push/pull, which may come half a minute later.
  */
 export function transmitLimit(mult: number, n: number): number {
   return Math.max(retransmitLimit(mult, n), Math.ceil(Math.log(Math.max(1, n)) + 7));

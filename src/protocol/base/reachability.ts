@@ -15,9 +15,9 @@ const UNPROBED_PERIODS = 8;
 const UNPROBED_MS_MIN = 8000;
 
 /**
- * Finds out whether the others reach this member. Acks go to the advertised address, while a ping over TCP is
- * answered on its own connection. So when only TCP answers our probes, either UDP is blocked, or, if nobody
- * probes us at all, the advertised address is wrong.
+ * Finds out whether the others reach this member. Acks go to the advertised address, while a ping over TCP is answered
+ * on its own connection. So if only TCP answers our probes, there are two possible causes. If others still probe us,
+ * UDP is blocked. If nobody probes us at all, the advertised address is wrong.
  */
 export class Reachability {
   readonly #unprobedMs: number;

@@ -66,7 +66,7 @@ export class Self {
     this.ext = config.extensions ? this.#flags | (1 << EXT.sequenceShift) : 0;
   }
 
-  /** The bytes that name us in packets of layers. */
+  /** The sender tag that identifies us in the packets of layers (see SenderTags). */
   get tag(): Uint8Array {
     this.#tag ??= senderTag(ringPosition(this.name), this.name);
     return this.#tag;

@@ -85,8 +85,8 @@ export interface EngineStats {
   /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
   /**
-   * Requests that we did not answer, because the datagram that carried them had reached its limit of answers
-   * (ANSWERS_MAX, ANSWER_RATIO).
+   * Requests that we did not answer, because their datagram had already caused as many answers as it may (ANSWERS_MAX,
+   * ANSWER_RATIO).
    */
   answersRefused: number;
   /**

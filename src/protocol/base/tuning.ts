@@ -167,7 +167,10 @@ const DETECTION: readonly TuningName[] = [
 ];
 const RING: readonly TuningName[] = ['ringIntervalMs', 'ringTimeoutMs', 'fastSuspicionMs', 'urgentNews'];
 
-/** The profile of a node that specifies none: the default, or `lan` if its tuning takes effect only with `lan`. */
+/**
+ * Chooses the profile for a node that specifies none. Returns `lan` if the node tunes SWIM's detection but not the
+ * ring, because the fast profile would make that tuning ineffective. Otherwise returns the default.
+ */
 export function profileFor(tuning: unknown): ProfileName {
   const has = (name: TuningName): boolean => (tuning as Partial<TuningValues> | null | undefined)?.[name] !== undefined;
   return DETECTION.some(has) && !RING.some(has) ? 'lan' : DEFAULT_PROFILE;

@@ -42,7 +42,10 @@ export interface MemberInfo {
   readonly startedMs: number;
 }
 
-/** How the others reach this member: normally, over TCP alone, or not at all although it reaches them. */
+/**
+ * How other members can reach this member: normally, only over TCP, or not at all. In the last case this member can
+ * still reach them.
+ */
 export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
@@ -95,9 +98,9 @@ export interface Transmit {
 }
 
 /**
- * Which version of our state to send: for an exchange, for a join, or for a member of a join burst ('crowd'), which
- * gets the state without the other joiners. A driver that may defer work builds it over several turns with
- * GossipEngine.draftState().
+ * Selects which version of our state to send. 'exchange' is for a regular push/pull, and 'join' is for a join. 'crowd'
+ * is for a member that joins in a join burst, and omits the other joiners. A driver that may defer work builds it over
+ * several turns with GossipEngine.draftState().
  */
 export type WantedState = 'exchange' | 'join' | 'crowd';
 
@@ -196,8 +199,8 @@ export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'lea
 export type MemberEventName = (typeof MEMBER_EVENTS)[number];
 
 /**
- * The member events plus 'revised', which only maps get: the row of a member with maps has changed without another
- * event. This is how maps learn that a member has opened its first map.
+ * The member events plus 'revised', which only replicated maps receive. 'revised' means that the row of a member with
+ * maps has changed in a way that causes no other event. This is how maps learn that a member has opened its first map.
  */
 export const ROW_EVENTS = [...MEMBER_EVENTS, 'revised'] as const;
 

@@ -34,9 +34,9 @@ interface Check {
 }
 
 /**
- * Pings accused members. The ping carries the accusation, so that they can refute it (protocol §12.4). Accusations that
- * came together are checked by sample, so a mass failure costs a few pings per packet. Once one of them has proved
- * wrong, each of the others gets its own check.
+ * Checks accusations by pinging the accused members. Each ping carries the accusation, so that the member can refute it
+ * (protocol §12.4). When several accusations arrive together, only a sample of the accused is pinged, so a mass failure
+ * costs a few pings per packet. If one of these accusations proves wrong, each of the others gets its own check.
  */
 export class AccusationChecks {
   /** When an accused member last failed to answer us, and when an accusation last proved wrong. */
@@ -75,8 +75,9 @@ export class AccusationChecks {
   }
 
   /**
-   * Adds an accusation. Call start() after the last one that came with it. A suspicion is never checked by sample:
-   * nobody has confirmed it, so real deaths in the same batch say nothing about it.
+   * Adds an accusation. Call start() after the last one that came with it. A suspicion always gets its own check
+   * instead of being sampled. Nobody has confirmed it, so the silence of other members in the same batch is no evidence
+   * for it.
    */
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
     const isCredible = kind === 'credible';
@@ -154,8 +155,8 @@ export class AccusationChecks {
   }
 
   /**
-   * Starts a majority poll if we are a relay and the death is in our zone. Otherwise all members of the other zones
-   * would check the declaration over the WAN.
+   * Starts a majority poll if we are a relay and the accused is in our zone. A won poll lets us forward the dead
+   * declaration as confirmed. Without that, every member of the other zones would check it over the WAN.
    */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;

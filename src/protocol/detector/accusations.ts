@@ -17,9 +17,10 @@ const record = new RecordView();
 const message = new Uint8Array(UPDATE_BYTES_MAX);
 
 /**
- * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was cut off is
- * wrong about everybody, and may not know that. So a dead declaration counts at once only if its accuser could reach a
- * majority during the suspicion. Any other declaration waits until we have failed to reach the accused ourselves.
+ * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that is cut off from
+ * the network sees every member as failed, and may not know that the fault is its own. So a dead declaration counts at
+ * once only if its accuser could reach a majority during the suspicion. Any other declaration waits until we have
+ * failed to reach the accused ourselves.
  */
 export class Accusations implements AccusationScreen {
   readonly #context: Context;
@@ -67,8 +68,8 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Check a dead state even while we already suspect the member, because our suspicion lasts long if the member
-        // looked spoofed.
+        // Check a reported death even if we already suspect the member. If the member looked spoofed, our own suspicion
+        // would take long to expire.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
@@ -83,8 +84,8 @@ export class Accusations implements AccusationScreen {
   }
 
   /**
-   * True when no other member reaches this node. It then does not refute accusations, because it would be declared dead
-   * again at once. It refutes them as soon as a packet arrives.
+   * True when no other member can reach this node. The node then does not refute accusations, because it would be
+   * declared dead again at once. It resumes refuting as soon as a packet arrives.
    */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;
@@ -92,7 +93,10 @@ export class Accusations implements AccusationScreen {
     return self.isFast && reachability.silenceMs > deafMs(config);
   }
 
-  /** The slot of the other living member that the record accuses; -1 when there is none, or it is outdated. */
+  /**
+   * Returns the slot of the member that the record accuses. Returns -1 if the accusation is outdated, or if the member
+   * is unknown, already gone, or this node.
+   */
   #accused(): number {
     const { members } = this.#context;
     const slot = members.find(record.name);

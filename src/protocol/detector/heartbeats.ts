@@ -19,9 +19,9 @@ export interface Neighbour {
 }
 
 /**
- * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us. A
- * heartbeat has the same bytes as the one before, until something about its sender changes. So it is encoded and
- * decoded only once. The heartbeat offload sends and receives the repeats without the engine.
+ * Sends our heartbeats to our ring predecessor, and receives those of our successor (protocol §24.1). A member repeats
+ * the same heartbeat bytes until their content changes, so each heartbeat is encoded and decoded only once. The repeats
+ * are handled without the engine by the HeartbeatOffload, called "the offload" below.
  */
 export class Heartbeats {
   readonly #context: Context;
@@ -76,7 +76,8 @@ export class Heartbeats {
     // Resending the same encrypted datagram is not a nonce reuse, because the plaintext is the same.
     const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
-    // The digests of all members change at the same moment, so a new digest must not reset the heartbeat's phase.
+    // Keep the heartbeat's phase when only the digest has changed. The digests of all members change at the same
+    // moment, so resetting the phase would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
   }
 
@@ -150,7 +151,7 @@ export class Heartbeats {
     this.offload.setTimeoutMs(this.#nextTimeoutMs());
   }
 
-  /** Makes the offload consume further datagrams like this one, which contained the last heartbeat. */
+  /** Tells the offload to consume repeats of this heartbeat's datagram, so that they do not reach the engine. */
   listen(nowMs: number, from: Address, heartbeat: Heartbeat): void {
     if (this.offload === undefined) return;
     this.count();

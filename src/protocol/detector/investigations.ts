@@ -19,8 +19,8 @@ export interface Accusation {
   readonly incarnation: number;
   stage: StageOf<typeof CHECK>;
   /**
-   * True for a dead message from a living member. Accusations in the states and packets of returning members are mostly
-   * wrong.
+   * True when the accusation is a dead message that a live member has sent. Other accusations, such as those in the
+   * states and packets of returning members, are mostly wrong.
    */
   isCredible: boolean;
   /** Called when the accused does not answer. undefined when the accused only has to be notified. */

@@ -7,8 +7,8 @@ import { indirectAckMs, isInFlight, SIZE_KEPT_MS, voteLateMs } from './timing.ts
 import { POLL, type StageOf } from './transitions.ts';
 
 /**
- * A large cluster is polled by sample. The poll is won when the polled members that answer outnumber those that do not
- * by this many. A member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
+ * In a large cluster only a sample of the members is polled. The poll is won when those that answer outnumber the
+ * silent ones by this margin. A member that can reach only a third of the cluster wins fewer than one in 2^LEAD polls.
  */
 const LEAD = 16;
 /**
@@ -45,9 +45,11 @@ export class MajorityPolls {
   }
 
   /**
-   * Starts a poll about the accused. Returns undefined when too few members are alive to win the poll. The exception is
-   * an accused that has refuted before: it may be reachable by only a few members, so all probers are asked at once, in
-   * the hope of an indirect ack.
+   * Starts a poll about the accused. Returns undefined when too few members are alive to win it.
+   *
+   * If the accused has refuted an accusation before and has not crashed, the poll always starts, and asks all probers
+   * at once. Such a member may be reachable by only a few others, and an indirect ack from one of them shows that it is
+   * alive.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
@@ -61,8 +63,9 @@ export class MajorityPolls {
 }
 
 /**
- * Finds out whether a majority of the cluster reaches us but not the accused. Each prober pings the accused itself,
- * because a partition heals link by link. After a confirmed crash, it is enough that the probers answer us.
+ * Finds out whether a majority of the cluster can reach us but not the accused. Each prober pings the accused itself,
+ * because a partition heals link by link, so the prober may reach the accused before we do. After a confirmed crash, it
+ * is enough that the probers answer us.
  */
 export class MajorityPoll {
   /** A prober that has received an ack from the accused. If there is one, the poll fails. */
@@ -74,8 +77,8 @@ export class MajorityPoll {
   readonly #probers: Probers;
   readonly #half: number;
   /**
-   * A factor that scales the sample, so that members that have already failed count proportionally as members that do
-   * not answer.
+   * The recent peak size of the cluster divided by its live members. We can poll only live members, so this factor
+   * counts the failed ones as silent voters, in proportion to the sample.
    */
   readonly #weight: number;
   /** The pings that we have asked the probers to send, in the order of the probers. */
@@ -130,9 +133,10 @@ export class MajorityPoll {
   }
 
   /**
-   * Asks the probers that have not answered. Call it only together with a packet to the accused. It adds no load when
-   * answers are late: it sends nothing while they still trickle in, and until the first answer arrives it repeats only
-   * a few requests.
+   * Asks the probers that have not answered. Call it only when also sending a packet to the accused.
+   *
+   * Late answers are a sign of overload, so it avoids adding load. Until the first answer arrives, it repeats only a
+   * few requests. While late answers are still arriving, it sends nothing.
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;

@@ -12,7 +12,10 @@ export interface SuspicionPolicy {
    */
   suspicionMs(config: EngineConfig, isOurs: boolean, isCorroborated: boolean, extraMs: number): number | undefined;
   checkMs(config: EngineConfig, sinceAnswerMs: number, sinceSilenceMs: number, isCredible: boolean): number;
-  /** True when our check of another member's suspicion replaces that suspicion. */
+  /**
+   * True when we check another member's suspicion ourselves instead of applying it. If the suspect does not answer the
+   * check, it is declared dead.
+   */
   readonly checksFirst: boolean;
 }
 
@@ -24,8 +27,8 @@ export const SWIM: SuspicionPolicy = {
 };
 
 /**
- * The ring's policy: the accuser decides alone, and its declaration reaches everybody within a few ms. The suspicions
- * of other members last twice as long, which matters only when the accuser is gone.
+ * The ring's policy: the accuser decides alone, and its declaration reaches everybody within a few ms. A suspicion
+ * raised by another member lasts twice as long as our own, so it expires here only if the accuser is gone.
  */
 const RING: SuspicionPolicy = {
   suspicionMs: (config, isOurs, isCorroborated, extraMs) =>

@@ -31,7 +31,10 @@ export class RingProbe extends Ping<ProbeParts> {
   /** True when the ring has skipped this member, and already watches the next successor while this probe runs. */
   isSkipped = false;
   readonly #ring: Ring;
-  /** How many of the indirect probers that we asked send timely nacks, and how many nacks have arrived. */
+  /**
+   * The number of probers that we asked for a nack, and the number of nacks received. Only probers with the fast
+   * profile are counted, because the nacks of others would come too late.
+   */
   #probersAsked = 0;
   #nacks = 0;
   /** True once an ack has arrived. An ack counts even after the probe has ended. */
@@ -152,8 +155,8 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * True when any running ring probe, including this one, was skipped or is repeated. A whole run of failed members may
-   * follow a silent one on the ring, and they are probed concurrently.
+   * True when this member may be one of several consecutive failed members on the ring, which we probe concurrently. We
+   * assume so when any running ring probe, including this one, was skipped or is being repeated.
    */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
@@ -205,13 +208,16 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#ring.onAck(nowMs, this, ext === 0);
   }
 
-  /** Ends the probe without a verdict: the fault is probably ours, or the others do not know this unverified member. */
+  /**
+   * Ends the probe without a verdict. Either the fault is probably ours, or the member is unverified and the probers do
+   * not know it.
+   */
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
-    // Ping over a stream in two cases. First, when the member is unverified: if UDP is blocked from the start, all
-    // members would otherwise look spoofed. Second, when our own reachability is in doubt: round-robin probing alone,
-    // which a bad health score slows down, would need half a minute to detect blocked UDP.
+    // Ping over a stream in two cases. The first is an unverified member: if UDP was blocked from the start, no member
+    // could be verified, and all would look spoofed. The second is doubt about our own reachability. Round-robin
+    // probing alone would need half a minute to detect blocked UDP, because a bad health score slows it down.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;

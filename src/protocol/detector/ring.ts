@@ -21,8 +21,8 @@ const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation
 
 /**
  * The ring of the members that announce EXT.fast (protocol §24). Every `ringIntervalMs` each sends its predecessor a
- * heartbeat, and a member that misses one probes its successor. So a death is found within one interval, where SWIM's
- * random order needs 4.6 intervals for 99 %. If two members disagree about who is whose neighbour, this costs only some
+ * heartbeat, and a member that misses one probes its successor. So a death is noticed within one interval, whereas
+ * SWIM's random probing needs 4.6 intervals at p99. If two members disagree about the ring order, the only cost is some
  * additional pings.
  */
 export class Ring {
@@ -227,7 +227,7 @@ export class Ring {
   /** Call this when the heartbeats that we expect change, or when ours get another receiver or other content. */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
-    // So far the offload was to report a silent successor. From now on our own timer has to.
+    // The offload stops watching the successor here, so our own timer must now detect a missing heartbeat.
     if (this.heartbeats.isTaken) this.watchAt(timers.nowMs + config.ringIntervalMs);
     this.heartbeats.forget();
     if (self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);

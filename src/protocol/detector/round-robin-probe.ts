@@ -31,9 +31,9 @@ const STREAM_PING_VERSION = 3;
 const NACK_VERSION = 4;
 
 /**
- * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks indirect probers, and tries a stream.
- * Without an ack at the end of the period the member is suspected, but a late timer defers that once: the ack may be
- * unread.
+ * SWIM's probe (protocol §11.2). If no ack arrives within `probeTimeoutMs`, it asks indirect probers and pings over a
+ * stream. If there is still no ack at the end of the period, the member is suspected. That decision is deferred once if
+ * our timer fired late, because the ack may be waiting unread in the socket.
  */
 export class RoundRobinProbe extends Ping<ProbeParts> {
   readonly #roundRobin: RoundRobin;
@@ -187,8 +187,9 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
-    // We have asked all other members, and they may have failed too. So only packets that arrived since the start of
-    // the probe show that we are connected, and even those do not count if they may come from other zones.
+    // We have asked all other members, so the missing nacks may mean that all of them have failed. We therefore blame
+    // ourselves only if a packet has arrived since the probe began. With zones, even that proves nothing, because the
+    // packet may have come from another zone.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
   }
 

@@ -13,7 +13,10 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
-/** An idle member probes a random member once in this many of the periods that it does not skip. */
+/**
+ * An idle member skips most protocol periods (see ProbePace). Of the periods that it does run, one in this many probes
+ * a random member.
+ */
 const IDLE_PROBE_PERIODS = 4;
 /** A member that is not idle also probes its predecessor on the ring, once in this many periods. */
 export const PROOF_PERIODS = 8;
@@ -49,7 +52,7 @@ export class RoundRobin {
     const isIdle = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
-    // In a join burst, only the member through which we joined knows us until its list arrives.
+    // In a join burst, only our seed knows us until it has sent out its join list, so we probe only the seed.
     const awaited = joinBurst.awaitedSlot(nowMs);
     if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
     this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
@@ -65,9 +68,9 @@ export class RoundRobin {
       // Allow one step along the probe list for each running probe, and one for the end of the list. Otherwise a
       // cluster of two would skip every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Occasionally probe our predecessor, although it sends heartbeats. Only its own predecessor receives them, and
-      // that member may be faulty. Also, an on-path attacker can replay the heartbeats of a dead member, but cannot
-      // answer a new sequence number.
+      // Occasionally probe our predecessor, so that its failure detection does not depend on heartbeats alone. Its
+      // heartbeats go only to its own predecessor, which may be faulty. Also, an on-path attacker can replay the
+      // heartbeats of a dead member, but cannot answer a ping with a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }

@@ -85,7 +85,8 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // Use a fixed duration for a likely spoofed member. There are too many of them for others to confirm the suspicion.
+    // Use a fixed duration for a member that is probably spoofed. Such members are so numerous that other members would
+    // not confirm the suspicion, so it would last for the maximum time.
     const fixedMs = unverified.isLikelySpoofed(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
@@ -148,8 +149,8 @@ export class Suspicions implements SuspicionTimers {
     const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
     if (poll?.ackedBy !== undefined) {
       take(running, 'indirect ack');
-      // Send the suspicion to the prober that heard the suspect. It passes the suspicion on, and answers our next poll
-      // with the refutation.
+      // Send the suspicion to the prober that got an ack from the suspect. That prober passes the suspicion on, so the
+      // suspect can refute it, and the prober's answer to our next poll brings us the refutation.
       this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.ackedBy);
       poll.close();
       running.poll = this.#startPoll(nowMs, slot);

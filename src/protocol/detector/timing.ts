@@ -25,7 +25,10 @@ export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
  */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
-/** A member that nobody has reached for this long has missed several heartbeats, and its probes got no answer. */
+/**
+ * After receiving nothing for this long, a member assumes that nobody can reach it: it has missed several heartbeats,
+ * and its probes got no answer.
+ */
 export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
 
 /** The interval between two probes of a successor that does not know us yet. */
@@ -79,8 +82,9 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
 
 /**
  * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail. Between our request and our reading
- * of the answer, a vote waits for a CPU four times, each time about as long as our timer was late.
+ * unconfirmed declaration, which adds to the overload and makes further polls fail. The factor is 4 because a vote
+ * waits for a CPU four times between our request and our reading of the answer. Each wait takes about as long as our
+ * timer was late.
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
@@ -102,9 +106,9 @@ export const DAMPED_MS = 10_000;
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * The duration of the check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of
- * an update would cost a whole check. So the check of a credible accusation is short while other members fail to answer
- * us.
+ * How long we check an accusation of a ring member. In a mass failure no accuser wins its majority poll, so a dead
+ * declaration is checked again at each hop, which delays it. To limit that delay, the check of a credible accusation is
+ * short if another accused member has just failed to answer us.
  */
 export function ringCheckMs(
   config: Config,

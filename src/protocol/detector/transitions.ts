@@ -51,7 +51,8 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   ['indirect', 'late timer', 'deferred'],
   ['deferred', 'silence', 'suspect'],
   ['indirect', 'silence', 'suspect'],
-  // A suspicion on the ring is short, and three nacks are too few to know that nobody hears the member.
+  // Run a ring probe before suspecting. A suspicion on the ring leaves little time to refute, and three nacks are too
+  // few to show that nobody can reach the member.
   [ANY, 'nack', 'ring probe'],
   // Not even a nack has come, although other packets do: our own are probably being lost.
   [ANY, 'no nack', 'inconclusive'],
@@ -72,7 +73,7 @@ export const RING_PROBE = new StateMachine('ring probe', [
   ['indirect', 'no nack', 'repeated'],
   // There is no prober whose nack we could wait for: only members of the fast profile send their nacks in time.
   ['indirect', 'no prober', 'suspect'],
-  // Somebody on the path may repeat the heartbeats of a dead member, so they do not prove that it lives.
+  // Heartbeats still arrive, but an on-path attacker could be replaying them, so we ping the member over a stream.
   ['indirect', 'heartbeats', 'stream'],
   ['repeated', 'nack', 'confirming'],
   // Without any nack, do not accuse. A member that is cut off would otherwise accuse one successor after the other.
@@ -99,7 +100,7 @@ export const CRASH_PROBE = new StateMachine('crash probe', [
 
 /** A suspicion, ours or another member's (protocol §12). Ours is verified at once, because our probe has failed. */
 export const SUSPICION = new StateMachine('suspicion', [
-  // An accuser that was cut off is wrong about everybody, so we ask the suspect ourselves.
+  // An accuser that is cut off sees every member as failed, so we ping the suspect ourselves.
   ['unverified', 'silence', 'verified'],
   // The suspicion waits for our own check of the suspect.
   ['unverified', 'timeout', 'unverified'],

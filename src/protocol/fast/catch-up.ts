@@ -9,9 +9,10 @@ import type { Context } from '../table/context.ts';
 const RECENT_MS = 20_000;
 
 /**
- * Decides which deaths are recent. An overloaded cluster may need longer than RECENT_MS to detect a mass failure and to
- * declare a leader dead. That leader's slice would then learn of the first deaths only by a state exchange, and each
- * member would have to check them. Deaths that are at most COUNTED_MS apart count as one mass failure.
+ * Decides which deaths a CatchUp resends. The last RECENT_MS are not always enough: in a mass failure, an overloaded
+ * cluster may need longer than that to declare a slice leader dead. That leader's slice would then learn of the first
+ * deaths only by a state exchange, and each member would have to check them. So the whole mass failure counts as
+ * recent. Deaths belong to one mass failure when they are at most COUNTED_MS apart.
  */
 export class RecentDeaths {
   #firstMs = LONG_AGO_MS;
@@ -32,8 +33,8 @@ export class RecentDeaths {
 }
 
 /**
- * Repeats the recent deaths to members that have missed them, because their leader was dead (protocol
- * §24.4). Thousands of deaths take several turns.
+ * Resends the recent deaths to members that missed them because their slice leader was dead (protocol §24.4). Sending
+ * thousands of deaths takes several turns.
  */
 export class CatchUp {
   readonly #context: Context;

@@ -125,8 +125,8 @@ export class FastPath implements UrgentPath {
   }
 
   /**
-   * True during a mass failure, while the gossip queue is short. Whole slices may then have lost their leaders, and
-   * repair on the ring is too slow for that.
+   * True during a mass failure, provided that the gossip queue is short. Deaths are then also gossiped, because whole
+   * slices may have lost their leaders, and repair on the ring would be too slow.
    */
   #isMassFailure(nowMs: number): boolean {
     const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);

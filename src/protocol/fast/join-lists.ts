@@ -5,28 +5,31 @@ import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
- * A round of sending the join list begins when nobody has joined for this long, ms, or for three times the longest
- * pause between two joins. On a busy machine, joins come in batches.
+ * A round sends the join list once nobody has joined for this long, ms. On a busy machine joins come in batches, so the
+ * wait grows to three times the longest gap between two joins, up to QUIET_MS_MAX.
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
 /** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
 /**
- * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction of this
- * interval, because the machine is busy with the joins, they begin less often.
+ * While members go on joining, a round begins at least this often, ms. On a busy machine the interval grows to
+ * ROUND_SHARE times the duration of the last round, up to ROUND_MS_MAX.
  */
 const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join per
- * second, the list is outdated before the round ends.
+ * Each join postpones the round by this much, ms. A round costs one stream per member, and that work is wasted at
+ * hundreds of joins per second, because the list is outdated before the round ends.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
-/** The minimum interval between a leader's rounds, ms. It is needed because anybody can send the leader a list. */
+/**
+ * The minimum interval between a leader's rounds, ms. Anybody can send the leader a list, and without this limit each
+ * list could trigger a round.
+ */
 export const REPEAT_MS = 500;
 /** Maximum number of members that are sent a list concurrently; fewer when the lists have many rows. */
 const AT_ONCE = 8;
@@ -36,10 +39,10 @@ const ROWS_AT_ONCE = 8192;
 export type ListSender = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
 
 /**
- * Informs everybody when many members join through one (protocol §24.5). One message to each member for each join would
- * be n x n messages. So the member through which they join waits until the join burst is over, and sends the leaders
- * (see SliceLeaders) a list of it. Each leader does the same with its slice. So each member learns of hundreds or
- * thousands of joins at once.
+ * Announces a join burst, in which many members join through one seed (protocol §24.5). Sending each join to each
+ * member would take n x n messages. So the seed waits until the burst is over, and sends a list of the new members to
+ * the slice leaders (see SliceLeaders). Each leader forwards the list to its slice. Every member thus learns of
+ * hundreds or thousands of joins at once.
  */
 export class JoinLists {
   readonly #context: Context;

@@ -36,9 +36,10 @@ interface RepairParts {
 }
 
 /**
- * Repairs missed changes (protocol §24.9). Heartbeats carry a digest of the members, and a checksum of each map. Where
- * our digest differs from our successor's, the two send each other their recent changes, and if that does not help,
- * exchange state. A different checksum is reported to the layers. So members that have missed nothing send nothing.
+ * Repairs missed changes (protocol §24.9). Heartbeats carry a digest of the members, and a checksum of each map. When
+ * our digest differs from our successor's, both members send each other their recent changes. If that does not help,
+ * they exchange state. A different checksum is reported to the layers. So members that have missed nothing send
+ * nothing.
  */
 export class RingRepair {
   readonly #parts: RepairParts;
@@ -128,7 +129,8 @@ export class RingRepair {
     const differing = this.#differing(nowMs, lateMs);
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
-    // Look again just after the next heartbeat, which is not decoded if its digests are the same.
+    // Use a timer to compare again just after the next heartbeat. A heartbeat with unchanged digests is not decoded, so
+    // it would not trigger a comparison itself.
     const nextMs = heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10;
     this.#tickAt(nextMs > nowMs ? nextMs : nowMs + SETTLE_MS);
     const due = differing.filter(([, mismatch]) => mismatch.isDue(nowMs, heartbeatMs));
@@ -147,8 +149,9 @@ export class RingRepair {
   }
 
   /**
-   * Watches for the first heartbeat of a new successor. One that sends us no heartbeat has missed the change that made
-   * us neighbours. If it has also missed the change of its own successor, nobody compares digests with it.
+   * Waits for the first heartbeat of a new successor, and sends it our recent changes if none comes. A successor that
+   * sends us no heartbeat has missed the change that made us neighbours. Digest comparison may never repair that: if it
+   * has also missed the change of its own successor, nobody compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -189,9 +192,10 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Do not exchange state in a mixed cluster, where updates about members outside the ring arrive by gossip, or for
-    // spoofed members, which should not spread at all. But real members look spoofed after a partition, so an exchange
-    // is allowed after we have refuted an accusation.
+    // Do not exchange state in a mixed cluster, because updates about members outside the ring arrive there by gossip.
+    // Do not exchange it while we are flooded with spoofed members either, because that would spread them. The
+    // exception is after we have refuted an accusation: we may have been partitioned, and then real members look
+    // spoofed too.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&

@@ -46,8 +46,9 @@ export class SliceLeaders {
   }
 
   /**
-   * True when more than a few members run another profile. They get only what is gossiped. A mixed cluster disables
-   * repair by state exchange, so this is true only while updates are gossiped.
+   * True when more than a few members run another profile. Such members get updates only by gossip. This is false while
+   * all live members are repaired on the ring: a mixed cluster disables repair by state exchange, which is safe only
+   * while updates are gossiped.
    */
   get isMixed(): boolean {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
@@ -96,8 +97,8 @@ export class SliceLeaders {
   }
 
   /**
-   * Living members that learn of a join burst from us: the leaders if the members joined through us, and all members of
-   * our slice if we lead it, whatever their profile.
+   * Returns the live members to which we send a join list. With `isOwn` (the members joined through us), these include
+   * the slice leaders. If we lead a slice, they include all its members, whatever their profile.
    */
   audience(isOwn: boolean): number[] {
     const { members, scope } = this.#context;

@@ -84,7 +84,8 @@ export class TwoHop {
   /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
   prepare(): void {
     this.#leaders.findFollowers();
-    // Without queued updates, a new leader of the next slice is only the result of joins, so it needs no catch-up.
+    // If no updates are queued, the leader of the next slice can have changed only through a join. No leader has died,
+    // so no catch-up is needed.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 

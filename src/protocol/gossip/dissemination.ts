@@ -46,9 +46,10 @@ export class Dissemination {
   }
 
   /**
-   * Passes on an alive message (or an alive entry of a push/pull) about `slot`. It is sent with the
-   * incarnation at which we accepted it, and with the newest capability flags. A message about our own name
-   * comes from another process, so its capability flags are kept. `change` is the change that it has caused.
+   * Passes on an alive message, or an alive entry of a push/pull, about `slot`. `change` is the change that the message
+   * caused in the table. The message is sent with the incarnation at which we accepted it, and with the newest
+   * capability flags that we know. If it is about our own name, it describes another process, so it keeps its own
+   * flags.
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
@@ -158,8 +159,8 @@ export class Dissemination {
   }
 
   /**
-   * The kernel encodes and queues the updates of a merge together, if they are only gossiped. Returns false for an
-   * update that is sent in another way.
+   * Leaves a gossip-only update to the kernel, which encodes and queues all such updates of a merge in one call.
+   * Returns false if the update also takes another route; the caller must then encode it.
    */
   #leaveToKernel(change: ChangeView, route: number): boolean {
     if (this.#needsBytes(route)) return false;
@@ -196,8 +197,8 @@ export class Dissemination {
   }
 
   /**
-   * True when an update is gossiped. Each update from another zone arrives at several relays. If they gossiped all of
-   * these updates, a backlog would build up.
+   * True when an update is gossiped. An update from another zone is not gossiped if the ring repairs missed updates.
+   * Each such update arrives at several relays, and a backlog would build up if all of them gossiped it.
    */
   #isGossiped(slot: number, route: number): boolean {
     const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);

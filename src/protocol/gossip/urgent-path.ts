@@ -16,9 +16,9 @@ export const URGENCY = {
 /** Bits that say where this member sends an update. 0: nowhere, because everybody gets it from others. */
 export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 
-/** A way to send each update to everybody once. SWIM has none. */
+/** Sends each update to every member once, without waiting for gossip. Plain SWIM has no such path (GOSSIP_ONLY). */
 export interface UrgentPath {
-  /** True when gossip only speeds up what would be repaired anyway. */
+  /** True when ring neighbours repair missed updates, so that gossip only makes updates arrive sooner. */
   readonly isRepaired: boolean;
   /** True when updates about this member may take the urgent path. */
   covers(slot: number): boolean;

@@ -8,7 +8,10 @@ const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
 type Arrived = (id: string, origin: string, payload: Uint8Array) => void;
 
-/** Passes the broadcasts of the tree to the layers and to the program, unless gossip has brought them first. */
+/**
+ * Delivers broadcasts that arrive over the broadcast tree to the layers and to the program. It skips those that gossip
+ * has already delivered.
+ */
 export class BroadcastDelivery {
   readonly #context: Context;
   readonly #rumors: Rumors;

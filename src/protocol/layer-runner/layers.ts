@@ -67,7 +67,7 @@ export interface LayerCarrier extends ZoneActions {
 interface Running {
   readonly kind: LayerKind<never>;
   layer: Layer | undefined;
-  /** Number of messages from each member in the second that began at #secondMs. */
+  /** Number of messages from each member in the second that began at `secondMs`. */
   readonly taken: Map<number, number>;
   /**
    * Members that have sent a message of this layer. They therefore have the layer, even if they have not announced it
@@ -142,7 +142,8 @@ export class Layers {
 
   /**
    * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the sender, -1
-   * when it is not a member. `isKeepable`: nobody changes the message, and it fills most of its memory.
+   * when it is not a member. With `isKeepable` it is not copied: nobody may change it, and it must fill most of its
+   * buffer.
    */
   receive(
     nowMs: number,
@@ -262,8 +263,8 @@ export class Layers {
   }
 
   /**
-   * Like ackPayload(), but only if the payload stays valid until `isAckStale` is set. That is so when all layers that
-   * write it are hearsay's own and have no timer.
+   * Returns an ack payload that stays valid until `isAckStale` is set. Returns undefined unless all layers that write
+   * to acks are hearsay's own and have no timer running.
    */
   standingAckPayload(nowMs: number): Uint8Array | undefined {
     const isStanding = this.#ackWriters.every(({ kind, token }) => kind.id < PROGRAM_ID_MIN && token === 0);

@@ -46,8 +46,8 @@ export class FastMergedChanges {
   }
 
   /**
-   * Handles a member that is gone and that nothing watches, without reading its row. With thousands of engines, that
-   * read would be a cache miss.
+   * Handles the death or leave of a member that is not our ring neighbour or slice leader. It avoids reading the
+   * member's row, because with thousands of engines that read would be a cache miss.
    */
   #onGone(nowMs: number): void {
     const { context, events, updates } = this.#parts;

@@ -107,7 +107,9 @@ export function isRestart(flags: number): boolean {
   return (flags & CHANGE_FLAG.restarted) !== 0;
 }
 
-/** True when an alive message has raised an incarnation for no other reason than an accusation. */
+/**
+ * True when an alive message is a refutation: it is about another member, and reports no join, restart or new metadata.
+ */
 export function isRefutation(flags: number): boolean {
   return (flags & (CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) === 0;
 }

@@ -169,7 +169,7 @@ export class Membership {
     this.#queue.drop(members.nameId(members.selfSlot));
   }
 
-  /** Stops gossiping deaths and suspicions. Members of older releases would believe them unchecked. */
+  /** Stops gossiping suspicions and unconfirmed deaths. Members of older releases would accept them without a check. */
   dropAccusations(): void {
     const { members } = this.#context;
     for (const slot of members.slots()) {
@@ -210,7 +210,8 @@ export class Membership {
   }
 
   /**
-   * Announces that our previous process is alive. This is needed because memberlist ignores a leave of a dead member.
+   * Announces that our previous process is alive, so that we can announce its leave afterwards. memberlist ignores the
+   * leave of a member that it lists as dead.
    */
   reviveEarlierBoot(nowMs: number, address: Address, incarnation: number): void {
     this.#goBeyond(nowMs, incarnation);
@@ -272,9 +273,9 @@ export class Membership {
   }
 
   /**
-   * Notes capability flags from a ping or an ack of the member itself. Pings and acks carry no layer bits, and a member
-   * with flags but no layers is taken for an old release. So its first flags must come in an alive message (protocol
-   * §20).
+   * Notes capability flags from a ping or an ack of the member itself. A member's first flags are ignored here, and
+   * must come in an alive message (protocol §20). Pings and acks carry no layer bits, so the member would have flags
+   * but no layers, and be mistaken for an old release.
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;
@@ -372,8 +373,8 @@ export class Membership {
   }
 
   /**
-   * Counts the members that a list has brought. In a join burst those of our first list count too, so that we start a
-   * repair if the seed through which we joined dies.
+   * Counts the members that we learned from a list as joins. Our first list normally does not count. In a join burst it
+   * does, so that we start a repair if the seed through which we joined dies.
    */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
@@ -396,11 +397,12 @@ export class Membership {
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
-    // A suspicion that we only heard from others expires at many members at once. Its death does not count as our own
-    // update, or they would all notify everybody.
+    // A suspicion that we only heard from others expires at many members at once. So the resulting dead declaration
+    // does not count as our own update; otherwise each of those members would send it to everybody.
     const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;
     if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
-    // Only gossip a suspicion, or a change of a member that was already gone: no digest covers these.
+    // Suspicions, and changes of members that were already gone, spread by gossip alone. No digest covers them, so the
+    // ring could not repair a missed one.
     if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
     return kind === CHANGE_KIND.dead ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }

@@ -33,7 +33,10 @@ export class DirectUpdates {
     this.#notify(to, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
-  /** Resets the budget of warnings. Call this before the next datagrams are handled. */
+  /**
+   * Resets the budget of warnings, which are the direct updates that received datagrams may trigger. Call this before
+   * the next datagrams are handled.
+   */
   allowWarnings(): void {
     this.#warningsLeft = ANSWERS_MAX;
   }
@@ -73,8 +76,8 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends each disputed member outside our scope our own row about it, so that it can refute (protocol §19.22). Members
-   * in our scope get that row with a ping.
+   * Sends each disputed member (ROW_FLAG.disputed) outside our scope our row about it, so that it can refute (protocol
+   * §19.22). Members in our scope get that row with our next ping.
    */
   askRemoteZones(): void {
     const { members, scope } = this.#context;

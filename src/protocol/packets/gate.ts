@@ -9,8 +9,8 @@ import { ANSWERS_MAX, type DirectUpdates } from './direct-updates.ts';
 
 const VSN_BYTES = 6;
 /**
- * An address without a member gets at most this many bytes per received byte. So nobody can use a node to
- * flood a third party.
+ * We send an address that belongs to no member at most this many bytes per byte received from it. This prevents
+ * amplification attacks on third parties.
  */
 export const ANSWER_RATIO = 3;
 
@@ -57,10 +57,13 @@ export class Gate {
   }
 
   /**
-   * Returns the FAST_PATH bits of the messages that need no filter(). A living member's address is allowed, so only
-   * newcomers have to be checked against the networks. The table does not know about zones. So with zones it trusts
-   * only a leader in our zone, which has applied the same rules as we would. It also leaves pings to the engine, which
-   * counts the traffic between zones. `leader` is a slot.
+   * Returns the FAST_PATH bits of the messages that may bypass filter(). `leader` is the slot of our slice leader.
+   *
+   * With `allowedCidrs`, only joins need the filter, because the addresses of live members have already passed it.
+   *
+   * With zones, the table may merge only updates from a leader in our own zone. The table knows nothing about zones,
+   * but that leader has applied the same rules as we would. Pings also go to the engine, which counts the traffic
+   * between zones.
    */
   fastPathBits(leader: number): number {
     const { config, scope, self } = this.#context;
@@ -111,8 +114,8 @@ export class Gate {
 
   /**
    * Returns the sender of the request in this record, which came from `from`. `slot` is the claimed member, -1 when we
-   * do not know it. The record may contain another address for the answer, because networks change the addresses of
-   * packets. We believe it when it has the same IP as the sender, or when it is the address of the claimed member.
+   * do not know it. The record may name a reply address that differs from `from`, because NAT rewrites source
+   * addresses. We trust that address only if it has the same IP as `from`, or is the address of the claimed member.
    */
   asker(record: RecordView, from: Address, slot: number): Asker {
     const { members } = this.#context;

@@ -111,7 +111,10 @@ export class Streams {
     this.#waiting.push(id);
   }
 
-  /** The form of a layer's message for a link to this member; undefined when no link can carry it. */
+  /**
+   * Prepares a layer's message to be sent over a link to this member. A link is a persistent TCP connection between two
+   * members. Returns undefined when either side does not support such links, or when the message is too long for one.
+   */
   linkMessage(
     slot: number,
     message: Uint8Array,

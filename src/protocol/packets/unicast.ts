@@ -70,7 +70,10 @@ export class Unicast {
     outbox.commit(encodeRumor(outbox.bytes, outbox.top, rumor), members.address(slot), flags);
   }
 
-  /** The packet of a layer's message (id byte and body) for members that read sender tags. */
+  /**
+   * Builds the packet for a layer's message (id byte and body), and appends our sender tag. Send it only to members
+   * that can read sender tags.
+   */
   tagged(message: Uint8Array): Uint8Array {
     const head = Uint8Array.of(MESSAGE.layer, (message[0] as number) | TAGGED);
     return concatBytes([head, message.subarray(1), this.#context.self.tag]);

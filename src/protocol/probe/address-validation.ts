@@ -18,13 +18,14 @@ export const VALIDATIONS_MAX = 1024;
 /** The number of pings sent to a newcomer that does not answer. */
 export const VALIDATION_PINGS = 2;
 
-/** The amortized cost of searches for a sender, in rows of the member table per datagram. */
+/** Limits table scans for unknown senders to an average of this many rows per received datagram. */
 const ROWS_PER_DATAGRAM = 64;
 
 /**
- * The address of a datagram's sender, with a lookup cache: the last engine that found a member at this address, and the
- * change count of its table at that time. The transport uses one object for all datagrams of a sender, so this cache
- * serves nearly all lookups. A Map lookup costs ten times as much.
+ * The address of a datagram's sender, which also caches the result of the last member lookup. `memberOf` is the last
+ * engine that found a member at this address, and `changeCount` is the change count of its table at that time. The
+ * transport reuses one address object for all datagrams of a sender, so this cache serves nearly all lookups. A Map
+ * lookup would cost ten times as much.
  */
 interface Sender extends Address {
   memberOf?: number;
@@ -74,8 +75,8 @@ export class AddressValidation {
   }
 
   /**
-   * Refuses updates about newcomers in the records [first, first + count), which are one datagram from `from`, unless a
-   * member sent it.
+   * Refuses the updates about newcomers in one datagram, unless its sender `from` is a member. The datagram consists of
+   * the records [first, first + count).
    */
   screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
@@ -92,8 +93,8 @@ export class AddressValidation {
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isUnvalidated(record)) continue;
-      // In a join burst most senders are new as well, and a list will announce them all. But no list announces a member
-      // that is back at another address.
+      // Do not ping newcomers during a join burst: most senders are new as well, and a join list will announce them
+      // all. A known member that returns at another address is still pinged, because no list announces it.
       const isListed = isBurst && members.find(record.name) < 0;
       isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);
       // Only now search all members for the sender. A member that has just come back is in the table as dead.

@@ -15,8 +15,8 @@ import { pickedSlot } from '../table/table-fields.ts';
 /** The number of times that we ping the other address before we conclude that nobody is there. */
 const ATTEMPTS = 3;
 /**
- * Some members may know a later incarnation of our previous process than the member that reported it. They would ignore
- * updates with a lower one, so we add this number.
+ * A margin that we add to the reported incarnation of our previous process. Some members may know a higher incarnation
+ * than the member that reported it, and would ignore our updates without the margin.
  */
 const LATER_INCARNATIONS = 8;
 /** When we hear again of the other live process in a name conflict, we probe it only after this delay, ms. */

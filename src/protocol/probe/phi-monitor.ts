@@ -51,8 +51,9 @@ class Watch implements Waiting {
  * heartbeats. A member whose phi exceeds the threshold is declared dead at once, without a suspicion, because the
  * threshold already acts as the timeout. Everything else is as in SWIM, refutations too.
  *
- * It has no indirect or stream pings and no health score, and learns nothing from silences above four periods.
- * Suspicions of others still run. A node that is itself more than a period late shortens all silences by that much.
+ * It uses no indirect pings, stream pings or health score. An interval longer than four periods is left out of the
+ * statistics. Suspicions that other members raise still run. If this node's own timer is more than a period late, that
+ * delay is subtracted from the silence of every watched member.
  */
 export class PhiMonitor {
   readonly #context: Context;

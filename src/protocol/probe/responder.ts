@@ -146,8 +146,9 @@ export class Responder {
   }
 
   /**
-   * The ack that answer() would send to a member of the fast profile, without the sequence number. Empty when the ack
-   * depends on the time.
+   * Encodes the standing ack, with which the addon's socket answers pings without the engine. It is the ack that
+   * answer() would send to a member of the fast profile, minus the sequence number. Returns an empty array when the
+   * payload can change over time.
    */
   standingAck(nowMs: number): Uint8Array {
     const payload = this.#layers.standingAckPayload(nowMs);
@@ -157,9 +158,9 @@ export class Responder {
   }
 
   /**
-   * Notifies a member that has pinged us although we list it as dead or left. It may not know its status, or we have
-   * missed its refutation. Without this we would learn that it is alive only with an exchange of state, up to a minute
-   * later.
+   * Notifies a member that has pinged us while we list it as dead or left, so that it refutes. Either it does not know
+   * its status, or we have missed its refutation. Otherwise only the next state exchange would revive it, up to a
+   * minute later.
    */
   #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
@@ -275,8 +276,9 @@ export class Responder {
   }
 
   /**
-   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors; any other
-   * member would see each retransmission as a new message.
+   * Returns the SEND bits for piggybacking updates on a packet to this member. User broadcasts are sent as rumors only
+   * if the member understands that format. Other members get plain user messages, and see each retransmission as a new
+   * one.
    */
   #piggyback(name: Uint8Array): number {
     const { members } = this.#context;

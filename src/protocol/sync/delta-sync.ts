@@ -28,8 +28,8 @@ const SKETCH_MEMBERS_MIN = 17;
  */
 const ITEMS_MIN = 20;
 /**
- * Sketch cells per item, and spare cells. With each item hashed to four cells, one sketch in a thousand cannot be
- * decoded at this size.
+ * A sketch has CELLS_PER_ITEM cells for each differing item, plus CELLS_EXTRA. At this size, with each item hashed to
+ * four cells, about one sketch in a thousand cannot be decoded.
  */
 const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
@@ -46,7 +46,10 @@ const LONG_STEP_ROWS = 1024;
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
-/** Maximum number of addresses with which the next exchange is to be a full one, not a delta. */
+/**
+ * After a failed delta exchange, the next exchange with that address is a full one. This is the maximum number of
+ * addresses that are remembered for that.
+ */
 const DISTRUSTED_MAX = 1024;
 
 /** A message under construction. All drafts have the same object shape, which V8 handles much faster. */
@@ -72,7 +75,10 @@ interface Conversation {
   readonly salt: number;
 }
 
-/** The exchange that last used a digest. Other exchanges wait for it, for at most `turnsLeft` of their turns. */
+/**
+ * Records which exchange is using the shared digest kernel. Other exchanges wait for it, but for at most `turnsLeft`
+ * turns in total.
+ */
 interface DigestUse {
   readonly conversation: Conversation;
   turnsLeft: number;
@@ -97,14 +103,15 @@ const uses = new WeakMap<Digest, DigestUse>();
  * rows go through the member table, as in a full exchange, so the same rules apply to changes in the
  * meantime.
  *
- * The size of a sketch follows the largest recent difference, halved after each smaller one. After a failure, the
- * difference is estimated as -n ln(k/n), where k of the n range sums are equal.
+ * A sketch is sized for the largest recent difference. That estimate is halved after each exchange with a smaller
+ * difference. When a sketch cannot be decoded, the difference is estimated as -n ln(k/n), where k of the n range sums
+ * are equal.
  *
- * Each message carries the hash key, and all adopt the smallest, so hashes can be cached. The salt is new in each
- * exchange, so a collision does not repeat.
+ * Each message carries the hash key, and every member adopts the smallest key that it sees. So the cluster converges on
+ * one key, and hashes can be cached. The salt is new in each exchange, so a collision does not repeat.
  *
- * A message is refused whole, and the stream closed, if it is unreadable or compressed, has more rows than `membersMax`
- * or more wanted names than a digest holds, or names a member twice.
+ * A message is refused as a whole, and the stream is closed, in these cases: it is unreadable or compressed; it has
+ * more rows than `membersMax`; it requests more names than a digest can hold; or it names a member twice.
  */
 export class DeltaSync {
   readonly #context: Context;
@@ -402,9 +409,9 @@ export class DeltaSync {
   }
 
   /**
-   * Hashes the table in several turns. The hash of a name is cached until the hash key changes, so each turn needs to
-   * calculate only some new hashes. A large table is compared in a later turn. Other exchanges wait meanwhile, because
-   * they may use another hash key.
+   * Hashes the table, in several turns if it is large. Each turn hashes a longer prefix of the table. The hashes of
+   * earlier turns are cached, so only the added rows are costly. Other exchanges wait meanwhile, because they may use
+   * another hash key, which would invalidate the cache. A large table is compared only in a later turn.
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;

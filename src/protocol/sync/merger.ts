@@ -22,14 +22,17 @@ import { VersionCheck } from './versions.ts';
 const TURN_POINTS = 1000;
 /**
  * The points per turn for merging the answer to a request of ours. That is usually a join, which somebody waits for.
- * With short turns, the pauses between them would take as long as the work, and on a busy machine three times as long.
+ * With turns of TURN_POINTS, the pauses between turns would take as long as the work itself, and three times as long on
+ * a busy machine.
  */
 const OWN_TURN_POINTS = 5000;
 /** Cost of reading a node state, and of writing it into the table. */
 const NODE_POINTS = 0.5;
 /** Cost of the consequences of a change: an event, and updates to pass on. */
 const CHANGE_POINTS = 6;
-/** Cost of a join that needs only its event. The program's thread works on these during the next turn. */
+/**
+ * Cost of a join that causes an event but no gossip. The program's thread handles these events during the next turn.
+ */
 const LISTED_POINTS = 4;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;

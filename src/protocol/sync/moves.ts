@@ -11,9 +11,9 @@ export const MOVE_CHECKS_MAX = 3;
 const PINGS = 3;
 
 /**
- * Follows a member that has restarted at another address while we missed the end of its old process, usually because we
- * were moving too. Without this, failure detection would take up to a minute: the others do not confirm a suspicion of
- * a process that they know has ended.
+ * Detects that a member has restarted at another address, when we have missed the end of its old process. That usually
+ * happens because we were restarting too. Normal failure detection would take up to a minute here: the other members
+ * know that the old process has ended, so they do not confirm our suspicion, and it runs for its maximum time.
  */
 export class Moves {
   readonly #context: Context;

@@ -21,7 +21,10 @@ import { type MergeReport, Merger } from './merger.ts';
 import { StateDraft } from './state-draft.ts';
 
 const NO_BYTES = new Uint8Array(0);
-/** The period on which early exchanges are based when probing is off, in place of the protocol period, ms. */
+/**
+ * Early exchanges are the extra exchanges soon after a join. Their delays are based on the protocol period, or on this
+ * value when probing is off, ms.
+ */
 const EARLY_PERIOD_MS = 1000;
 /**
  * Number of additional exchanges after a join burst: about 2, 6 and 14 periods later, if none
@@ -110,8 +113,9 @@ export class PushPull {
 
   /** Exchanges state with one random member. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    // Skip the exchange under overload, because it would fetch deaths that are already on their way. A row carries no
-    // confirmation, so we would have to check each death, and so would every member that we forward it to.
+    // Skip the exchange under overload, because it would fetch deaths that are already on their way. A row does not say
+    // whether a majority has confirmed a death. So we would have to check each death ourselves, and so would every
+    // member to which we forward it.
     const isShed = this.#shedding.sheds(lateMs);
     const pauseMs = isShed ? Math.min(SHED_PAUSE_MS, this.#intervalMs()) : this.#intervalMs();
     this.#tickToken = this.#context.timers.schedule(nowMs + pauseMs, TIMER.pushPullTick, 0);
@@ -249,8 +253,9 @@ export class PushPull {
   }
 
   /**
-   * Returns a function that exchanges state with a member. It begins with the rows of this join burst, which
-   * the member probably lacks. They are written only once.
+   * Returns a function that sends a join list to a member, by starting a state exchange with it. The exchange's first
+   * message carries the rows in `batch`, which the member probably lacks. These rows are encoded once for all
+   * receivers.
    */
   listSender(batch: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
     const announcement = this.#sync.announcement(batch);
@@ -323,8 +328,8 @@ export class PushPull {
   }
 
   /**
-   * Answers the state of another member. Our answer is made before their state is merged (protocol §7.6 step
-   * 3). With `mayDefer` it only says which state to send, and the driver has it written in several turns.
+   * Answers the state of another member. Our answer is made before their state is merged (protocol §7.6 step 3). With
+   * `mayDefer` it returns only which state to send, and the driver encodes that state in several turns.
    */
   answer(nowMs: number, message: Uint8Array, mayDefer: boolean): Uint8Array | WantedState | undefined {
     const head = parsePushPull(message);

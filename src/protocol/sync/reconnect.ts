@@ -8,8 +8,8 @@ import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
 /**
- * The minimum interval between two reconnects that probes from unknown members trigger, ms. Anybody can send such
- * probes.
+ * A probe from an unknown member can trigger a reconnect. This is the minimum interval between such reconnects, ms,
+ * because anybody can send these probes.
  */
 export const RECALL_MS = 1000;
 /** A running join blocks the next one for at most this long, ms, because the network may have failed again. */
@@ -17,7 +17,7 @@ const JOIN_MS = 1000;
 
 /**
  * Reconnects with members that are not in our cluster any more. It pings the member by name, and joins only when the
- * member answers: a ping costs one packet, and a foreign process that has the address by now ignores it.
+ * member answers: a ping costs one packet, and an unrelated process that has taken over the address ignores it.
  */
 export class Reconnect {
   readonly #context: Context;
@@ -26,8 +26,8 @@ export class Reconnect {
   readonly #pings: Pings;
   readonly #pushPull: PushPull;
   /**
-   * When the running join began. After a partition hundreds of members answer our pings, and one join connects us with
-   * all of them.
+   * When the running join began. Only one join runs at a time: after a partition hundreds of members answer our pings,
+   * but a single join reconnects us to all of them.
    */
   #joiningMs = LONG_AGO_MS;
   #recalledMs = LONG_AGO_MS;
@@ -40,7 +40,7 @@ export class Reconnect {
     this.#pushPull = pushPull;
   }
 
-  /** Looks for the member of this name at this address. */
+  /** Tries to reconnect to the member with this name at this address. */
   seek(nowMs: number, name: Uint8Array, to: Address): void {
     this.#context.stats.rejoinPings++;
     this.#pings.send(nowMs, name, to, 0, (atMs, payload) => {
@@ -59,7 +59,7 @@ export class Reconnect {
 
   /**
    * Called when a member that we do not know has probed us by name. If we have joined nobody, we are a seed node that
-   * restarted before its failure was detected. The old cluster then has no reason to look for us, so we rejoin it.
+   * restarted before its failure was detected. The old cluster then has no reason to reconnect to us, so we rejoin it.
    */
   onUnknownPeer(nowMs: number, name: Uint8Array, address: Address): void {
     if (this.#pushPull.hasJoined || name.length === 0 || nowMs - this.#recalledMs < RECALL_MS) return;

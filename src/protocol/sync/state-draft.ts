@@ -43,8 +43,8 @@ export class StateDraft {
   #nodes = 0;
 
   /**
-   * `userState` returns the state of the application. A `batch` is left out, and the message says that a list
-   * of it follows.
+   * `userState` returns the state of the application. If `batch` is given, the members of that join burst are left out,
+   * and the message announces that a join list will follow.
    */
   constructor(
     table: MemberTable,

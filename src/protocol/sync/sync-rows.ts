@@ -217,7 +217,9 @@ export class SyncRows {
   }
 }
 
-/** Moves the slots that qualify to the front, and returns them. filter() takes three times as long. */
+/**
+ * Filters `slots` in place, and returns the part that qualifies. The built-in filter() would take three times as long.
+ */
 function* chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): SlicedTask<Uint32Array> {
   let count = 0;
   for (let i = 0; i < slots.length; i++) {

@@ -16,7 +16,8 @@ function headOf(kind: number, prevStatus: number, flags: number): number {
 const OWN_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
 /**
- * Selects joins that have no other consequences. One mask covers both dead and left, because both have the bit of dead.
+ * Selects joins that have no other consequences. One mask matches both previous statuses, dead and left, because the
+ * value of STATUS.left includes the bit of STATUS.dead.
  */
 export const JOINS: RunKind = {
   mask: headOf(255, STATUS.dead, OWN_EFFECTS),
@@ -32,8 +33,8 @@ export const UPDATES: RunKind = {
 const NO_SLOTS = new Int32Array(0);
 
 /**
- * The slots of the table's changes [first, end), up to the first that is not of this kind. Such a run is
- * handled as a whole, because thousands of changes may come before V8 has optimised the general path.
+ * Returns the slots of a run: the consecutive changes of this kind that start at change `first` and end by `end`. A run
+ * is handled as a whole, because thousands of changes may arrive before V8 has optimised the general path.
  */
 export function slotsOfRun({ kernels }: Context, { mask, value }: RunKind, first: number, end: number): Int32Array {
   const { outOffset, u32 } = kernels.table;

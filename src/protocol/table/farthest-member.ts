@@ -7,9 +7,10 @@ const ROUND_TRIP_MAX_MS = 1000;
 const LASTING_SAMPLES = 8;
 
 /**
- * The member with the longest round trip, if that is too long for the fixed timeouts of the fast profile (protocol
- * §24.11). All timeouts allow for it, because any member may be asked for an indirect probe. The prober measures it
- * again in each period, and one quick answer ends the allowance.
+ * Tracks the member with the longest round trip, if that round trip is too long for the fixed timeouts of the fast
+ * profile (protocol §24.11). The timeouts for all members are then extended, because the farthest member may be chosen
+ * as an indirect prober for any of them. Its round trip is measured again in each protocol period, and one quick answer
+ * ends the extension.
  */
 export class FarthestMember {
   readonly #members: TableView;

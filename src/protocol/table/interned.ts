@@ -182,8 +182,9 @@ export function profilesOf(profiles: Interner): Profiles {
 }
 
 /**
- * A cache of members' name ids, by the address at which an engine has found them. The engines that share an interner
- * share it, so only one of them has to search for an address. Check before use whether the member is still there.
+ * Returns a cache that maps addresses to the name ids of members. All engines with the same interner share this cache,
+ * so only one of them has to search for an address. An entry may be stale: check that the member is still at that
+ * address.
  */
 export function namesByAddress(names: Interner): Map<number | string, number> {
   let known = allAddresses.get(names);

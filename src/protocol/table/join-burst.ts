@@ -22,8 +22,8 @@ const SETTLING_MS = 10_000;
  */
 export const EXPECTED_MS = 40_000;
 /**
- * Added to EXPECTED_MS for each member that gets its list before us, ms, for up to MEMBERS_MAX members. Otherwise a
- * machine with thousands of members would get all their requests while it is still sending lists.
+ * Added to EXPECTED_MS for each member that gets its list before us, ms, for up to MEMBERS_MAX members. Otherwise, when
+ * thousands of members run on one machine, they would all start state exchanges while the lists are still being sent.
  */
 const MEMBER_MS = 20;
 const MEMBERS_MAX = 10_000;

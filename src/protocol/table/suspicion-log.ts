@@ -85,8 +85,9 @@ export class SuspicionLog {
   }
 
   /**
-   * Call this before members are removed, because their slots are used again. Until then the log reads no names: in a
-   * storm of suspicions, nearly all entries are overwritten before their names are needed.
+   * Copies the names of the suspects into the log. Call this before members are removed, because their slots will be
+   * reused. Names are not read earlier, because during a burst of suspicions nearly all entries are overwritten before
+   * anybody needs their names.
    */
   keepNames(): void {
     if (!this.#hasUnnamed) return;

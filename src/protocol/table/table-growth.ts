@@ -11,8 +11,8 @@ import type { Context } from './context.ts';
 
 /**
  * A large table or interner grows to this many members in one step, because copying it again later would stall the
- * engine. Memory that is never written costs nothing. An interner gets one block of each size that a member can use,
- * for each member. So its heap never fills, however the lengths of metadata change.
+ * engine. Memory that is never written costs nothing. For each member, an interner then gets heap space for one block
+ * of every size that a name or profile can need. So its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** The sizes from which a table (rows) and an interner (ids) count as large. */
@@ -65,8 +65,9 @@ export function growTable({ config, kernels, unverified }: Context, need: number
 }
 
 /**
- * Moves the table to a new arena. In shared memory, any interner that still uses its arena from `before` is moved too.
- * Other threads go on reading the old table, and the engine would otherwise reuse the ids that its rows refer to.
+ * Moves the table to a new arena. In shared memory, it also moves each interner that still uses its arena from
+ * `before`. Other threads keep reading the old table and the old interners for a while. If an interner stayed in place,
+ * the engine could reuse ids that the old rows still refer to.
  */
 function moveTable(
   { table, names, profiles }: EngineKernels,

@@ -26,7 +26,8 @@ const ADDRESSES_MIN = 4096;
 const SEARCHES_MAX = 8;
 
 /**
- * The usual size of a name and a profile, bytes, and how far all rows together must exceed that size to count as long.
+ * USUAL_BYTES is the usual size of a member's name and profile together. The table counts as having long rows when
+ * their total size exceeds the usual one by LONG_BYTES.
  */
 const USUAL_BYTES = 64;
 const LONG_BYTES = 1048576;
@@ -422,8 +423,9 @@ export class TableView {
   }
 
   /**
-   * The slot of the only member with this IP, -1 when several have it. A search is ten times cheaper than making the
-   * map, but unknown senders can trigger any number of searches.
+   * Returns the slot of the only member with this IP, -1 when several members have it, and undefined when none does.
+   * The first SEARCHES_MAX lookups of each second scan the table, which is ten times cheaper than building a map.
+   * Further lookups use the map, because unknown senders can trigger any number of them.
    */
   #slotAtHost(nowMs: number, ip: Uint8Array): number | undefined {
     const key = hostKey(ip, 0, ip.length);

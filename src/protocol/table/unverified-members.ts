@@ -86,7 +86,9 @@ export class UnverifiedMembers {
     this.#rate(-1);
   }
 
-  /** Marks a member as verified. We may never hear from it ourselves, but its zone or its ring neighbours do. */
+  /**
+   * Marks a member as verified although we have not heard from it, because its zone or its ring neighbours watch it.
+   */
   vouchFor(slot: number): void {
     const { u8 } = this.#kernels.table;
     const at = this.#flagsAt(slot);
@@ -104,8 +106,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * True when unverified members may be evicted from a full table. Otherwise nobody could join until they are
-   * forgotten.
+   * True when unverified members may be evicted from a full table. Without eviction, no real member could join until
+   * the spoofed ones have been declared dead and removed.
    */
   mayEvict(nowMs: number): boolean {
     return this.#isFlooded && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;
@@ -176,7 +178,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * Removes the queued updates about unverified members, which by now fill the queue ahead of those about real members.
+   * Removes the queued updates about unverified members. When a flood is detected, such updates already fill the queue
+   * and delay those about real members.
    */
   #enterFlood(): void {
     this.countHeard();

@@ -8,8 +8,8 @@ import type { Zones } from './zones.ts';
 /** Pause between two packets to the same relay, ms. Updates in the meantime are sent together. */
 const PAUSE_MS = 20;
 /**
- * The token bucket of a relay: messages per second, and the burst size. So a flood in one zone does not reach the other
- * zones, which get the changes with the next state exchange.
+ * The token bucket of a relay: messages per second, and the burst size. The limit keeps a flood in one zone from
+ * reaching the other zones. They learn of the dropped updates with the next state exchange.
  */
 const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
@@ -17,8 +17,9 @@ const MESSAGES_AT_ONCE = 2000;
 const COPIES = 2;
 
 /**
- * Forwards our zone's updates to the other zones. The relays share the work: the name of the member that the update is
- * about decides which relays send it, and to whom. A receiver treats it like an update of its own.
+ * Forwards our zone's updates to the other zones. The relays share the work: a hash of the name of the update's subject
+ * selects which of our relays send the update, and which remote relays receive it. A receiving relay spreads the update
+ * in its zone as if it had originated there.
  */
 export class ZoneUpdates {
   readonly #context: Context;
