@@ -10,8 +10,9 @@ export interface Passage {
   /** Address of the receiver. */
   readonly to: Address;
   /**
-   * 'stream' means opening one. Bytes on an open stream are not changed, because TCP repairs losses itself.
-   * A link stays open, so the rules also judge each write of the side that opened it; 'drop' ends the link.
+   * 'stream' means that a stream is being opened. Bytes on an open stream are not affected, because TCP repairs losses
+   * itself. Links are the exception, because they stay open: the rules also apply to each write of the side that opened
+   * the link, and 'drop' closes the link.
    */
   readonly kind: 'packet' | 'stream';
 }
@@ -47,9 +48,9 @@ export function delay(minMs: number, maxMs: number): FaultRule {
 
 /**
  * A bad network between real sockets, for demonstrations and tests. It contains the rules that all its FaultyTransports
- * share. The sender's side decides once per packet, so a loss of 10 % is 10 %, not 19 %. Only packets of our own nodes
- * are changed; acks of other processes always arrive. Random choices come from a seed, but packets are sent in real
- * time. So, unlike in the simulator, a run does not repeat exactly.
+ * share. The rules apply only at the sender, so a loss of 10 % drops 10 % of the packets; applying them at both ends
+ * would drop 19 %. It follows that packets from other processes, such as their acks, always arrive. Random choices come
+ * from a seed, but packets are sent in real time. So, unlike in the simulator, a run does not repeat exactly.
  */
 export class FaultyNetwork {
   /** Number of dropped packets and streams. */

@@ -1,5 +1,5 @@
-// The memory of a heartbeat table, as byte offsets: a header, the time of each row's next heartbeat, the time by
-// which each row expects one, then the rows. native/kernels/heartbeat_table.hpp has the same numbers.
+// Byte offsets in the memory of a heartbeat table. The memory holds a header, then each row's next send time, then each
+// row's deadline for receiving a heartbeat, then the rows. native/kernels/heartbeat_table.hpp has the same numbers.
 
 /** All fields are doubles. */
 export const HEARTBEAT_HEADER = {
@@ -24,7 +24,7 @@ export const HEARTBEAT_HEADER = {
 
 /**
  * A row has fields of doubles, then four datagrams: the heartbeat that we expect, our own heartbeat, the plain text of
- * the expected one, and the standing ack.
+ * the expected one, and the standing ack. The standing ack is the pre-encoded ack with which the addon answers pings.
  */
 export const ROW = {
   everyMs: 0,
@@ -32,7 +32,10 @@ export const ROW = {
   heardMs: 16,
   sent: 24,
   taken: 32,
-  /** Offset of the digest in the plain text (0 = none), and a flag that is 1 when a renewal has changed the digest. */
+  /**
+   * `digestAt` is the offset of the digest in the plain text (0 = none). `isRenewed` is 1 when a heartbeat with a new
+   * digest has arrived (see HeartbeatOffload.renew()).
+   */
   digestAt: 40,
   isRenewed: 48,
   /**

@@ -11,12 +11,13 @@ export interface Heartbeat {
 }
 
 /**
- * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most packets of an
- * idle member, and repeat the same bytes, even with encryption. So a driver can deal with them without the engine.
+ * Sends our heartbeats on the ring and receives those of our successor (protocol §24.1). Most packets of an idle member
+ * are heartbeats, and they repeat the same bytes, even with encryption. So a driver can handle them without the engine.
  */
 export interface HeartbeatOffload {
   /**
-   * Sends this packet every `everyMs`, first at `firstMs`, or else when the packet that it replaces was due.
+   * Sends this packet every `everyMs`, starting at `firstMs`. Without `firstMs` it keeps the schedule of the packet
+   * that it replaces.
    */
   send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void;
   /** Sends no more packets. */
@@ -34,8 +35,8 @@ export interface HeartbeatOffload {
   /** The digest of the last renewal, if there was one since the last call. */
   takeDigest(): number | undefined;
   /**
-   * Lets the addon's socket answer plain pings with these bytes and their sequence number. An empty array turns this
-   * off.
+   * Sets the ack with which the addon's socket answers plain pings. The socket appends the ping's sequence number to
+   * `start`. An empty array turns this off.
    */
   offerAck(start: Uint8Array): void;
   /**

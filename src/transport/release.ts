@@ -6,11 +6,12 @@ const IS_NODE = !process.versions['bun'] && !process.versions['deno'];
 let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;
 
 /**
- * Frees the memory of a long chunk at once, and leaves it empty. Node allocates a buffer for each read, and V8 runs a
- * full garbage collection after about 12 MB of them. Node 20 can free a buffer only by a transfer to a closed port.
+ * Frees the memory of a long chunk at once, and leaves the chunk empty. This avoids full garbage collections: Node
+ * allocates a buffer for each read, and V8 runs a full collection after about 12 MB of such buffers. In Node 20, the
+ * only way to free a buffer is to transfer it to a closed MessagePort.
  *
- * A shared read buffer, as in HandedSocket, is not possible here: a server's sockets take no `onread` option, and
- * ReadPace keeps chunks beyond their callback.
+ * We cannot reuse one buffer for all reads, as HandedSocket does. A server's sockets take no `onread` option, and
+ * ReadPace keeps chunks after their callback has returned.
  */
 export function release({ buffer, length }: Uint8Array): void {
   if (!IS_NODE || length < RELEASED_BYTES_MIN || length !== buffer.byteLength) return;

@@ -31,9 +31,9 @@ interface Slot {
 }
 
 /**
- * Decides which streams may be open. When all slots are used, an older stream is closed for a new one: first
- * a stream that has sent nothing, then one of a host with more than its share. So nobody can keep others out
- * by holding streams open.
+ * Decides which streams may be open. When all slots are used, an older stream is closed to admit a new one. A stream
+ * that has sent nothing is closed first; otherwise a stream of the host with the most streams is. So nobody can lock
+ * others out by holding streams open.
  */
 export class StreamSlots {
   readonly #max: number;
@@ -86,8 +86,8 @@ export class StreamSlots {
   }
 
   /**
-   * The oldest stream of the host with the most streams, if that host will still have more streams than the host of the
-   * new stream.
+   * Returns the oldest stream of the host with the most streams. Returns undefined unless that host has at least two
+   * streams more than the new stream's host, which has `ofHost`.
    */
   #greedy(mayClose: (slot: Slot) => boolean, ofHost: number): Slot | undefined {
     const slot = this.#ofLargestHost(mayClose);

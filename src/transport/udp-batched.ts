@@ -33,7 +33,7 @@ class Ring {
 
 /**
  * The receive ring that all sockets of this thread use, one at a time. A socket that has to pause in the middle of a
- * batch keeps the ring, and the next one makes another.
+ * batch keeps the ring for itself, and the next socket allocates a new one.
  */
 let threadRing: Ring | undefined;
 /** The destination address of the current packet. */
@@ -241,8 +241,9 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Schedules the alarm outside libuv's timer phase. The libuv of Node 20 stays in that phase as long as any timer is
-   * due. Under overload the next timer is always due when a turn ends, so no socket would be read again.
+   * Schedules the alarm outside libuv's timer phase. In Node 20, libuv stays in that phase as long as any timer is due.
+   * Under overload another timer is always due when a turn ends, so an alarm that ran in that phase would keep all
+   * sockets from being read.
    */
   #planAlarm(): void {
     if (this.#isAlarmPlanned) return;
@@ -254,8 +255,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Delivers the received datagrams in turns, until none are left, or PASS_MS is over and at least `passPackets` were
-   * delivered. `isPolled` is true when the event loop has just reported the socket.
+   * Delivers the received datagrams in turns. It stops when none are left, or when PASS_MS has elapsed and at least
+   * `passPackets` were delivered. `isPolled` is true when the event loop has just reported the socket.
    */
   #drain(isPolled: boolean): void {
     const endMs = performance.now() + PASS_MS;
