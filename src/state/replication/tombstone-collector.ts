@@ -160,6 +160,7 @@ export class TombstoneCollector {
    * that agree on who is alive also agree on who keeps a key.
    */
   #isKeptHere(key: Uint8Array): boolean {
+    const { sites } = this.#options;
     const { hash } = this.#store.table;
     hash.ofKey(key);
     const { low, high } = hash;
@@ -169,10 +170,8 @@ export class TombstoneCollector {
     };
     const own = scoreOf(this.#store.node);
     let better = 0;
-    for (const name of this.#live) {
-      if (scoreOf(name) > own && ++better >= this.#options.sites) return false;
-    }
-    return true;
+    for (const name of this.#live) if (scoreOf(name) > own && ++better >= sites) break;
+    return better < sites;
   }
 }
 

@@ -278,6 +278,7 @@ export class MapStore implements ReconcileStore {
     if (!this.#isValue(slot) && !hasEnded(entry, wallMs) && !this.#hasRoom(entry, key)) return 'refused';
     this.clock.observe(entry);
     if (this.#isOursAlone(key) && this.#defend(entry, slot)) return 'stale';
+    if (!held) this.tombstones.dormants.remove(entry.key);
     this.#store(entry, key, slot, held, false);
     return 'applied';
   }
@@ -497,8 +498,8 @@ export class MapStore implements ReconcileStore {
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;
     const dormant = this.tombstones.dormants.endOf(entry);
-    this.tombstones.dormants.remove(key);
     if (dormant === undefined) return false;
+    this.tombstones.dormants.remove(key);
     const stamp = new HybridClock();
     stamp.observe(dormant);
     stamp.tick(0);

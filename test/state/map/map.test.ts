@@ -320,15 +320,15 @@ describe('exchanges', () => {
 });
 
 describe('deletion marks', () => {
-  it('the mark of a deletion is removed when all live members have it, and some keep a copy', () => {
-    const { simulation, maps } = mapCluster(6, { certificateIntervalMs: 4000, retentionSites: 2 });
+  it.each([2, 0])('a tombstone is removed when all live members have it, and %i keep a copy', (retentionSites) => {
+    const { simulation, maps } = mapCluster(6, { certificateIntervalMs: 4000, retentionSites });
     for (let i = 0; i < 20; i++) maps[0]?.set(`k${i}`, 'v');
     untilSame(simulation, maps);
     for (let i = 0; i < 20; i++) maps[i % 6]?.delete(`k${i}`);
     untilSame(simulation, maps);
     expect(maps.map(({ stats }) => stats.tombstones)).toEqual([20, 20, 20, 20, 20, 20]);
     simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 60_000);
-    expect(maps.reduce((sum, { stats }) => sum + stats.dormant, 0)).toBe(40);
+    expect(maps.reduce((sum, { stats }) => sum + stats.dormant, 0)).toBe(20 * retentionSites);
     simulation.run(60_000);
     expect(maps.map(({ size }) => size)).toEqual([0, 0, 0, 0, 0, 0]);
   });
@@ -394,6 +394,21 @@ describe('deletion marks', () => {
     expect(maps.reduce((sum, { stats }) => sum + stats.awakened, 0)).toBeGreaterThan(0);
     simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 120_000);
     expect(maps.map((map) => map.has('k'))).toEqual([false, false, false, false]);
+  });
+
+  it('a full map that refuses a newer write of a deleted key keeps the dormant tombstone', () => {
+    const { simulation, maps } = mapCluster(2, { certificateIntervalMs: 2000, limits: { records: 4 } });
+    const keyOf = (key: string) => recordKey(SPACE.shared, new Uint8Array(0), bytesOf(key));
+    maps[1]?.set('k', 'v');
+    const old = copyEntry(maps[1]?.record(keyOf('k')) as StateEntry);
+    maps[1]?.delete('k');
+    simulation.until(() => maps[0]?.stats.dormant === 1, 120_000);
+    let sequence = 1000;
+    const write = (key: string) =>
+      maps[0]?.store.apply(0, [{ ...old, key: keyOf(key), sequence: ++sequence, timeMs: maps[0].store.wallMs }], []);
+    for (let i = 0; i < 100; i++) write(`other-${i}`);
+    expect(write('k')?.refused).toBe(1);
+    expect(maps[0]?.stats.dormant).toBe(1);
   });
 
   it('a forged part of a counter that comes again after its deletion disappears again, because only its owner may delete it', () => {
