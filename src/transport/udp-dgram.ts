@@ -33,6 +33,8 @@ export class DgramSocket implements PacketSocket {
   /** Received datagrams that are not delivered yet. */
   readonly #waiting: Waiting[] = [];
   #waitingBytes = 0;
+  /** Datagrams that found #waiting full. That queue extends the receive buffer, so they count as its overflow. */
+  #overflowed = 0;
   #address: Address | undefined;
   #closing: Promise<void> | undefined;
   #closed = false;
@@ -101,7 +103,7 @@ export class DgramSocket implements PacketSocket {
   flush(): void {}
 
   kernelDrops(): number {
-    return this.#address === undefined || this.#closing !== undefined ? 0 : procDrops(this.#address);
+    return this.#address === undefined || this.#closing !== undefined ? 0 : procDrops(this.#address) + this.#overflowed;
   }
 
   ref(): void {
@@ -127,7 +129,7 @@ export class DgramSocket implements PacketSocket {
     const from = peerAddresses.fromText(info.address, info.port);
     if (from === undefined) return;
     if (this.#waitingBytes + bytes.length > SOCKET_BUFFER_BYTES) {
-      this.stats.packetsDropped++;
+      this.#overflowed++;
       return;
     }
     this.#waitingBytes += bytes.length;

@@ -126,7 +126,8 @@ export function packetSocketContract(name: string, make: MakeSocket): void {
           if (i % 16 === 15) a.socket.flush();
         }
         const { stats } = deaf.socket;
-        await deaf.ear.until(() => stats.packetsReceived + stats.packetsDropped + deaf.socket.kernelDrops() === sent);
+        await deaf.ear.until(() => stats.packetsReceived + deaf.socket.kernelDrops() === sent);
+        expect(stats.packetsDropped).toBe(0);
         expect(deaf.socket.kernelDrops()).toBeGreaterThan(0);
       },
     );
