@@ -1,4 +1,5 @@
-// The functions of the C++ library that the addon calls, for prebuilt binaries (scripts/prebuilds.mjs).
+// Defines the few functions of the C++ library that the addon calls. Only prebuilt binaries use this file
+// (scripts/prebuilds.mjs).
 //
 // A prebuilt addon must not need a C++ library, because systems have different ones, or none. Linking a
 // static one takes minutes per platform and doubles the size of the file. Everything else that the addon uses

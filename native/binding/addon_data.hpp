@@ -10,10 +10,9 @@
 
 namespace hearsay::binding {
 
-/// The C++ objects that are alive, and the class of each. napi_unwrap returns any pointer that an object
-/// wraps, also one of another addon. A pointer that is found here is one of ours and has the given class;
-/// nothing is read through it before that is known. (Type tags of Node-API do the same check in 100 ns, this
-/// lookup takes 5.)
+/// Records the C++ objects that are alive, and the class of each. napi_unwrap returns whatever pointer an object wraps,
+/// even one that belongs to another addon. So a pointer is dereferenced only after it was found here with the expected
+/// class. (Node-API's type tags do the same check in 100 ns; this lookup takes 5 ns.)
 class LiveHandles {
  public:
   void add(const void* handle, uint32_t class_id) { classes_[handle] = class_id; }
@@ -25,8 +24,8 @@ class LiveHandles {
     const auto found = classes_.find(handle);
     return found != classes_.end() && found->second == class_id;
   }
-  /// The addon is gone. The last handle deletes this object, because Node does not promise in which order it
-  /// finalizes handles and addon at exit.
+  /// Call this when the addon is finalized. If handles are still alive, the last of them deletes this object, because
+  /// Node does not promise to finalize the handles before the addon at exit.
   void abandon() {
     abandoned_ = true;
     delete_if_unused();

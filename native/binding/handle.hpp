@@ -68,7 +68,7 @@ T* handle_arg(const Napi::CallbackInfo& info, size_t index, const char* name) {
   return object;
 }
 
-/// A handle that another handle uses. It is kept alive as long as the other one.
+/// A strong reference from one handle to another. It keeps the target alive as long as the owning handle lives.
 template <typename T>
 class HandleRef {
  public:
@@ -117,8 +117,8 @@ class Arena {
     return true;
   }
 
-  /// Throws the Error for a bad arena and returns false. For checks that only the kernel can make (its
-  /// section sizes).
+  /// Throws the Error for a bad arena and returns false. It is public so that callers can report a failure that only
+  /// the kernel can detect, such as wrong section sizes.
   static bool refuse(const Napi::CallbackInfo& info, const char* why, uint64_t found) {
     char message[160];
     std::snprintf(message, sizeof message, "arena refused: %s (found %llu)", why,
@@ -209,8 +209,8 @@ class KernelHandle : public Handle<Derived> {
     return info.Env().Undefined();
   }
 
-  /// Lets the kernel check the arena and continue there. Classes whose kernel needs more arguments replace
-  /// this.
+  /// Lets the kernel validate the arena and switch to it. A class whose kernel needs more arguments defines its own
+  /// attach().
   bool attach(uint8_t* data, size_t size) { return kernel_.attach(data, size); }
 
   /// For kernels that use this one. The address does not change during the lifetime of the handle.

@@ -9,7 +9,8 @@
 
 namespace hearsay::binding {
 
-/// The fields of `count` records, from the arguments 2 and 3.
+/// Reads the arguments `count` and `fields` (indexes 2 and 3), and returns the part of `fields` that holds `count`
+/// records.
 inline std::span<uint32_t> map_fields(Args& args) {
   const uint32_t count = args.u32(2, "count");
   const auto fields = args.words(3, "fields");

@@ -117,7 +117,7 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     uint32_t count;
   };
 
-  /// Arguments 1 to 3.
+  /// Reads and validates the arguments `codec`, `first` and `count` (indexes 1 to 3).
   static Records records_of(Args& args) {
     const auto codec = args.bytes(1, "codec");
     const uint32_t first = args.u32(2, "first");

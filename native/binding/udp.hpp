@@ -8,13 +8,15 @@
 //   watch(writable) -> 0 or -errno                    true: call onEvents when sending is possible
 //   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat table on a timer and on received datagrams
 //   planHeartbeats()                                  sets that timer again
-//   useTable(row, table)                              receive() finishes common datagrams of this row of the heartbeat table
-//   useSeal(cipher, header, label, nonces)            how they are sealed (NativeUdpSocket in src/transport/native.ts)
+//   useTable(row, table)                              lets the fast path use this member table for a heartbeat row
+//   useSeal(cipher, header, label, nonces)            tells the fast path how datagrams are sealed
+//                                                     (NativeUdpSocket in src/transport/native.ts)
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kClosed) follows when it is done
 //
-// onEvents(bits) is called once per readiness: 1 readable, 2 writable, 8 refusals are waiting, 16 closed, 32
-// broken, 64 an alarm of the heartbeat table, 128 a finished datagram has brought updates.
+// onEvents(bits) is called once per readiness event. The bits are: 1 readable, 2 writable, 8 ICMP refusals are waiting,
+// 16 closed, 32 broken, 64 the heartbeat table has raised an alarm, 128 a datagram that was handled on the fast path
+// (io/receive_fast_path.hpp) has brought updates.
 #pragma once
 
 #include <napi.h>
@@ -275,7 +277,7 @@ class UdpSocket : public Handle<UdpSocket> {
         napi_delete_reference(state->env, state->callback);
         if (state->heartbeat_table != nullptr) napi_delete_reference(state->env, state->heartbeat_table);
       }
-      // At teardown the environment frees the reference itself. This call signals that we have finished.
+      // At teardown the environment frees the references itself. Removing the hook tells Node that our cleanup is done.
       napi_remove_async_cleanup_hook(state->hook);
       ::operator delete(state->memory);
       ::operator delete(state->timer);
@@ -286,7 +288,8 @@ class UdpSocket : public Handle<UdpSocket> {
       auto* state = static_cast<State*>(uv_handle_get_data(reinterpret_cast<uv_handle_t*>(poll)));
       if (state->closing) return;
       if (status >= 0) {
-        // A heartbeat moves the deadline for which the timer is set. The loop reports further datagrams again.
+        // Try to handle the next datagram without JavaScript. A heartbeat moves the next deadline, so tend() below sets
+        // the timer again. If more datagrams are waiting, the event loop reports the socket as readable again.
         const io::Outcome outcome =
             ready == UV_READABLE ? state->heartbeats.take_next(state->owner->fast_path_.get()) : io::Outcome::passed_on;
         if (outcome == io::Outcome::passed_on) {
@@ -297,8 +300,8 @@ class UdpSocket : public Handle<UdpSocket> {
         if (outcome == io::Outcome::has_updates && !state->closing) state->notify(kEventUpdates);
         return;
       }
-      // libuv stops a handle whose descriptor reports an error. For a datagram socket this is a refusal, or a
-      // temporary fault of the network device, so start again. If the descriptor is really broken, starting
+      // libuv stops polling a descriptor that reports an error. On a datagram socket the error is an ICMP refusal or a
+      // temporary fault of the network device, so restart polling. If the descriptor is really broken, the restart
       // fails.
       state->notify(UV_READABLE | UV_PRIORITIZED);
       if (state->closing) return;
@@ -331,7 +334,8 @@ class UdpSocket : public Handle<UdpSocket> {
   }
 
   State* state_ = nullptr;
-  /// The socket closes when this object goes, so these references outlive each use of the fast path.
+  /// The fast path, and references to the objects that it uses. Destroying this object closes the socket, so the fast
+  /// path never runs after these references are released.
   std::unique_ptr<io::ReceiveFastPath> fast_path_;
   std::vector<HandleRef<MemberTable>> tables_;
   HandleRef<AesGcm> cipher_;

@@ -30,7 +30,7 @@ HEARSAY_OPENSSL void ERR_clear_error();
 
 namespace hearsay::io {
 
-/// One key. A *box* is a nonce of 12 bytes, a text, and a tag of 16 bytes.
+/// Encrypts and decrypts with one key. A *box* consists of a 12-byte nonce, the text, and a 16-byte tag.
 class AesGcm {
  public:
   static constexpr size_t kNonceBytes = 12;
@@ -77,7 +77,8 @@ class AesGcm {
            failed();
   }
 
-  /// Decrypts the text of a box into `plain`, which has its length. After false, `plain` must not be used.
+  /// Decrypts the text of a box into `plain`, which must be exactly as long as the text. If it returns false, the
+  /// content of `plain` must not be used.
   bool open(std::span<const uint8_t> box, std::span<const uint8_t> aad, std::span<uint8_t> plain) {
     if (box.size() != kNonceBytes + plain.size() + kTagBytes) return false;
     // OpenSSL only reads it.
@@ -100,7 +101,7 @@ class AesGcm {
     return ((functions != nullptr) && ...);
   }
 
-  /// Node reads the same queue of errors.
+  /// Clears OpenSSL's error queue and returns false. Node reads the same queue, and would take our errors for its own.
   static bool failed() {
     ERR_clear_error();
     return false;
@@ -126,7 +127,8 @@ class AesGcm {
     return EVP_CipherFinal_ex(contexts_[encrypts], unused, &written) == 1;
   }
 
-  /// By direction, because OpenSSL does not promise that a context can change it without a new key.
+  /// One context for each direction, because OpenSSL does not promise that a context can switch between encryption and
+  /// decryption unless the key is set again.
   evp_cipher_ctx_st* contexts_[2] = {};
 };
 

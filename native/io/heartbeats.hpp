@@ -26,12 +26,14 @@ class Heartbeats {
   bool is_attached() const { return heartbeat_table_.rows() > 0; }
   uint32_t rows() const { return heartbeat_table_.rows(); }
 
-  /// Takes the heartbeats among these received datagrams, lets `fast_path` finish others, and marks both.
+  /// Handles those datagrams of a received batch that need no JavaScript: expected heartbeats, and whatever `fast_path`
+  /// accepts. It marks their descriptors with flag_taken.
   void take(std::span<uint8_t> ring, int count, ReceiveFastPath* fast_path) {
     using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
-    // A datagram must not overtake an earlier one for the same member.
+    // The rows for which a datagram was left to JavaScript. Later datagrams of these rows skip the fast path, so that
+    // they do not overtake the earlier one.
     uint32_t waiting[kUdpBatch];
     uint32_t* waiting_end = waiting;
     for (int i = 0; i < count; i++) {
@@ -50,8 +52,9 @@ class Heartbeats {
     flush();
   }
 
-  /// Finishes the socket's next datagram if it is a heartbeat or a plain ping, and leaves any other one there. With many
-  /// rows a batch needs fewer system calls, so this does nothing.
+  /// Peeks at the socket's next datagram, and handles it if it is a heartbeat or a plain ping (see is_plain_ping()).
+  /// Any other datagram stays in the socket. Does nothing on a socket for many members, because there receiving in
+  /// batches needs fewer system calls.
   Outcome take_next(ReceiveFastPath* fast_path) {
     if (!is_taking() || first_ip_ != 0 || !socket_.peek(peeked_)) return Outcome::passed_on;
     const kernels::Datagram datagram = datagram_of(UdpDescriptor(peeked_.data(), 0), peeked_);
@@ -90,7 +93,7 @@ class Heartbeats {
     return first_ip_ == 0 ? 0 : ntohl(descriptor.get<uint32_t>(udp_descriptor::local_ip)) - first_ip_;
   }
 
-  /// Without bytes when they are not all in `memory`.
+  /// Returns the datagram of a descriptor. Its `bytes` are empty if they do not lie entirely inside `memory`.
   static kernels::Datagram datagram_of(UdpDescriptor descriptor, std::span<uint8_t> memory) {
     const size_t offset = descriptor.get<uint32_t>(udp_descriptor::offset);
     const size_t length = descriptor.get<uint32_t>(udp_descriptor::length);

@@ -1,4 +1,5 @@
-// Draws from the memory of systemNonces() in src/wire/crypto.ts, so that a member has one source of nonces.
+// Generates nonces from the same state as systemNonces() in src/wire/crypto.ts. The state is shared so that a member
+// has only one nonce counter, and C++ and TypeScript never use the same nonce.
 #pragma once
 
 #include <time.h>
@@ -12,7 +13,7 @@ namespace hearsay::io {
 
 inline constexpr size_t kNonceStateBytes = 24;
 
-/// Writes 12 bytes. Returns false when the count in `state` is not one that the source can reach.
+/// Writes the next 12-byte nonce to `out`. Returns false when the counter in `state` is out of range.
 inline bool next_nonce(std::span<uint8_t, kNonceStateBytes> state, uint8_t* out) {
   constexpr size_t kCounterAt = 4;
   constexpr size_t kCountAt = 16;

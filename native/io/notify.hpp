@@ -1,5 +1,5 @@
-// One datagram to a unix socket: what systemd's notification protocol takes (sd_notify). Node's own datagrams
-// are UDP only.
+// Sends one datagram to a unix socket, as systemd's notification protocol (sd_notify) requires. Node itself can send
+// datagrams only over UDP.
 #pragma once
 
 #include <errno.h>
@@ -14,8 +14,8 @@
 
 namespace hearsay::io {
 
-/// `path` names a socket file, or, when it begins with '@', a socket without a file. Never waits. Returns 0
-/// or -errno.
+/// `path` names a socket file, or, when it begins with '@', a socket in Linux's abstract namespace. Never blocks.
+/// Returns 0 or -errno.
 inline int notify(std::span<const uint8_t> path, std::span<const uint8_t> message) {
   sockaddr_un address{};
   if (path.empty() || path.size() >= sizeof address.sun_path) return -EINVAL;

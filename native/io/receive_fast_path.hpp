@@ -1,7 +1,8 @@
-// Finishes a common datagram without JavaScript: opens it, and renews a heartbeat, answers a plain ping, or has
-// the member table merge updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
-// finished here goes there, with its content if it was decrypted, and is rejected and counted there.
-// No Node-API. Linux only.
+// Handles ("finishes") the most common datagrams without JavaScript. It decrypts a datagram and then does one of three
+// things: it accepts a heartbeat whose digest has changed, answers a plain ping (see is_plain_ping()), or lets the
+// member table merge updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Every other datagram is
+// passed on to Inbox, together with its plaintext if it was decrypted here. Only Inbox rejects and counts invalid
+// datagrams. No Node-API. Linux only.
 #pragma once
 
 #include <algorithm>
@@ -45,8 +46,9 @@ class ReceiveFastPath {
     tables_[row] = table;
   }
 
-  /// Datagrams begin with `header`. With a cipher they are encrypted, and `label` is authenticated with them. Pings are
-  /// answered only with `nonces`, which must live as long as the cipher.
+  /// Sets how datagrams are sealed. Each begins with `header`. If `cipher` is set, the rest is encrypted, with `label`
+  /// as additional authenticated data. `nonces` is the state for next_nonce(), and must live as long as the cipher. If
+  /// `nonces` is empty, pings are not answered here.
   void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label,
                 std::span<uint8_t> nonces) {
     opened_.clear();
@@ -60,13 +62,14 @@ class ReceiveFastPath {
   /// Nothing is finished until the next use_seal().
   void forget_seal() { is_sealed_as_known_ = false; }
 
-  /// The content of this datagram, if it is the last one that was decrypted. Else empty.
+  /// Returns the plaintext of this datagram if it is the one that was decrypted last, and an empty span otherwise.
   std::span<const uint8_t> content_of(std::span<const uint8_t> bytes) const {
     if (!is_sealed_as_known_ || opened_.empty() || !std::ranges::equal(bytes, opened_)) return {};
     return {arena_ + kInbox, bytes.size() - header_.size() - kEnvelopeBytes};
   }
 
-  /// `send` gets the answer to a ping. With `pings_only` it merges nothing.
+  /// Tries to handle a datagram for the member of `row`. If it is a ping, `send` is called with the ack. With
+  /// `pings_only`, datagrams that carry updates are passed on instead of being merged.
   template <typename Send>
   Outcome take(kernels::HeartbeatTable& heartbeat_table, uint32_t row, double now_ms, const kernels::Datagram& datagram,
                bool pings_only, Send&& send) {
@@ -103,20 +106,22 @@ class ReceiveFastPath {
   }
 
  private:
-  /// Also after decompression, so that no datagram costs more than a few microseconds here.
+  /// The size limit of a datagram on the fast path, bytes. It also applies after decompression, so that no datagram
+  /// costs more than a few microseconds here.
   static constexpr uint32_t kBytesMax = 2048;
   static constexpr uint32_t kInbox =
       layout::codec::packetsOffset + layout::packet::stride + layout::journal::entries * layout::record::stride;
   static constexpr uint8_t kUnpaddedVersion = 1;
   static constexpr size_t kEnvelopeBytes = 1 + AesGcm::kNonceBytes + AesGcm::kTagBytes;
 
-  /// Writes the content of a datagram into the codec's inbox. Empty when it is not sealed in the usual way.
+  /// Writes the plaintext of a datagram into the codec's inbox and returns it. Returns an empty span when the datagram
+  /// is too long, or is not sealed as use_seal() has specified.
   std::span<const uint8_t> open(std::span<const uint8_t> bytes) {
     if (!is_sealed_as_known_ || bytes.size() > kBytesMax || bytes.size() <= header_.size() ||
         !std::ranges::equal(bytes.first(header_.size()), header_)) {
       return {};
     }
-    // The socket peeks at a datagram before it receives it.
+    // The datagram may be decrypted already, because Heartbeats::take_next() peeks at it before it is received.
     if (const auto known = content_of(bytes); !known.empty()) return known;
     opened_.clear();
     const auto rest = bytes.subspan(header_.size());
@@ -131,13 +136,14 @@ class ReceiveFastPath {
     return plain;
   }
 
-  /// The datagram of an ack that begins with these bytes; empty when we do not answer.
+  /// Appends `seq_no` to the pre-encoded ack in `start`, and seals the result as a datagram. Returns an empty span when
+  /// the ping cannot be answered here.
   std::span<const uint8_t> sealed_ack(std::span<const uint8_t> start, uint32_t seq_no) {
     if (start.empty() || nonces_.size() != kNonceStateBytes) return {};
     ack_ = header_;
     if (cipher_ != nullptr) ack_.resize(ack_.size() + 1 + AesGcm::kNonceBytes, kUnpaddedVersion);
     ack_.insert(ack_.end(), start.begin(), start.end());
-    // The shortest form of msgpack.
+    // Append the sequence number in the shortest msgpack form.
     const int bytes = seq_no < 0x100 ? 1 : seq_no < 0x10000 ? 2 : 4;
     if (seq_no >= 0x80) ack_.push_back(static_cast<uint8_t>(0xcc + bytes / 2));
     for (int i = bytes - 1; i >= 0; i--) ack_.push_back(static_cast<uint8_t>(seq_no >> (8 * i)));

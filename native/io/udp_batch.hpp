@@ -49,12 +49,12 @@ inline constexpr uint8_t flag_updates = 8;
 inline constexpr uint8_t flag_opened = 16;
 }  // namespace udp_descriptor
 
-/// The most that a single node asks for; see SOCKET_BUFFER_BYTES.
+/// The largest socket buffer that a single node requests, bytes; see SOCKET_BUFFER_BYTES.
 inline constexpr int kNodeBufferBytes = 2 * 1024 * 1024;
 
 inline constexpr uint32_t kUdpBatch = 64;
-/// Maximum number of messages that are read from the error queue at a time. ICMP messages can come as fast as we read
-/// them.
+/// Maximum number of messages that are read from the error queue at a time. Without a limit the loop might never end,
+/// because ICMP messages can arrive as fast as we read them.
 inline constexpr uint32_t kErrorsRead = 1024;
 inline constexpr size_t kUdpSlotBytes = 65536;
 inline constexpr size_t kUdpDescriptorsBytes = kUdpBatch * udp_descriptor::stride;
@@ -105,9 +105,9 @@ inline bool is_unreachable(int error) {
          error == ENETUNREACH;
 }
 
-/// True when an errno means that the descriptor or the call is wrong. Any other errno of a receive call is
-/// temporary. Most of them are caused by ICMP messages about datagrams that we sent, and anybody can forge
-/// those.
+/// True when an errno means that the descriptor or the call is wrong. Any other errno of a receive call is treated as
+/// temporary. Most such errors come from ICMP messages about datagrams that we sent, and anybody can forge an ICMP
+/// message.
 inline bool is_broken(int error) { return error == EBADF || error == ENOTSOCK || error == EFAULT || error == EINVAL; }
 
 class UdpSocket {
@@ -128,8 +128,8 @@ class UdpSocket {
     if (fd_ < 0) return -errno;
     grow_buffer(SO_RCVBUF, SO_RCVBUFFORCE, buffer_bytes);
     grow_buffer(SO_SNDBUF, SO_SNDBUFFORCE, buffer_bytes);
-    // Without these options an unconnected socket does not receive ICMP "port unreachable". With them the
-    // refusal also names its receiver.
+    // Without these options an unconnected socket is not told of ICMP "port unreachable" messages (refusals). With
+    // them, it also learns which destination has refused.
     set_option(SOL_IP, IP_RECVERR, 1);
     if (v6_) set_option(SOL_IPV6, IPV6_RECVERR, 1);
     // Lets poll() distinguish "something in the error queue" from "broken descriptor".
@@ -249,8 +249,8 @@ class UdpSocket {
       const int error = done < 0 ? errno : EIO;
       if (error == EINTR) continue;
       if (error == EAGAIN || error == EWOULDBLOCK) break;
-      // This can be the refusal of an earlier datagram, which was still waiting on the socket. Only a second
-      // failure belongs to this datagram.
+      // Retry once. The first failure may report the ICMP refusal of an earlier datagram, which was still pending on
+      // the socket. Only a second failure is caused by this datagram.
       if (!retried) {
         retried = true;
         continue;
@@ -261,8 +261,8 @@ class UdpSocket {
     return sent;
   }
 
-  /// Reads refusals (ICMP) from the error queue into descriptors; the peer is the address that we could not
-  /// reach. Returns the count. The event loop reports what is left.
+  /// Reads ICMP refusals from the error queue into descriptors, and returns their number. The peer of each descriptor
+  /// is the address that we could not reach. If refusals remain in the queue, the event loop reports them again.
   int errors(std::span<uint8_t> ring) {
     if (ring.size() < kUdpDescriptorsBytes) return -EINVAL;
     uint32_t count = 0;
@@ -337,8 +337,8 @@ class UdpSocket {
 
   void set_option(int level, int name, int value) { ::setsockopt(fd_, level, name, &value, sizeof value); }
 
-  /// A socket for many nodes needs a larger buffer than the system grants to everybody. It gets one if we
-  /// have the privilege.
+  /// Sets the size of a socket buffer. A socket for many nodes needs more than the system's limit for unprivileged
+  /// processes, so it first tries the option `force`, which only a privileged process may use.
   void grow_buffer(int name, int force, int bytes) {
     if (bytes > kNodeBufferBytes && ::setsockopt(fd_, SOL_SOCKET, force, &bytes, sizeof bytes) == 0) return;
     for (; bytes >= 65536; bytes /= 2) {

@@ -1,5 +1,5 @@
-// The message bytes of a broadcast queue, in order of arrival. When the end is reached, the blocks are moved
-// together to close the holes. The C++ half of src/kernels/js/broadcast-heap.ts.
+// The message bytes of a broadcast queue, in order of arrival. When the end of the heap is reached, the blocks are
+// compacted. The C++ half of src/kernels/js/broadcast-heap.ts.
 #pragma once
 
 #include <cstdint>
@@ -64,7 +64,7 @@ class BroadcastHeap {
     uint8_t* heap = view_.base + view_.heap;
     uint32_t end = 0;
     uint32_t block = view_.word(layout::queue::oldestBlock);
-    // At most as many steps as entries, because damaged links can form a ring.
+    // Limit the steps to the number of entries, because damaged links can form a cycle.
     for (uint32_t steps = 0; block != 0 && steps < view_.capacity; steps++) {
       const QueueEntry entry = view_.entry(block - 1);
       const uint32_t offset = entry.offset();

@@ -59,7 +59,8 @@ class BroadcastLane {
       const uint32_t index = list[position];
       if (is_in(index, QueueEntry::kFresh) && (last == kNone || is_before(last, index))) last = index;
     }
-    // What is cut off here belongs to no entry any more, or to a new one that is listed once more.
+    // Shorten the sorted part. This loses no other entry: each dropped position is stale, because its entry was either
+    // freed, or reused for a new message that is listed again in the unsorted part.
     set_sorted(end > 0 && last == list[end - 1] ? end - 1 : end);
     remove();
     return last < view_.capacity ? last : 0;
@@ -81,7 +82,7 @@ class BroadcastLane {
     for (uint32_t position = old_sorted; position < length; position++) {
       const uint32_t index = list[position];
       if (!is_in(index, QueueEntry::kFresh)) continue;
-      // So the entry is taken only once, even if it is listed twice.
+      // Changing the state ensures that the entry is kept only once, even if it is listed twice.
       view_.entry(index).set_state(QueueEntry::kQueued);
       list[kept++] = index;
     }
@@ -121,8 +122,8 @@ class BroadcastLane {
       const QueueEntry entry = view_.entry(index);
       const uint32_t length = entry.length();
       if (length > free) {
-        // Every id is below infinity, so this finds the first entry of the tier that is short enough, or the
-        // next tier.
+        // Skip to the first entry of this tier that is short enough, or else to the next tier. Higher ids sort first,
+        // so an id of infinity finds the first entry of that length.
         position = lower_bound(position + 1, length_of_lane, entry.transmits(), static_cast<uint32_t>(free),
                                std::numeric_limits<double>::infinity());
         continue;
@@ -142,9 +143,10 @@ class BroadcastLane {
     }
   }
 
-  /// Counts one transmission for the chosen entries and moves them back in the order. Entries that reach the
-  /// limit leave the lane and keep the state "taken". The old and the new positions are both sorted, because
-  /// every transmit count rises by one. So one pass is enough, and the entries between them move in blocks.
+  /// Counts one transmission for each chosen entry, and moves the entry to its new, later position. An entry that
+  /// reaches the transmit limit leaves the lane and keeps the state "taken". The chosen entries keep their relative
+  /// order, because each of their counts rises by one. So one pass is enough, and the other entries are moved in
+  /// blocks.
   void count_transmissions(uint32_t transmit_limit) {
     const uint32_t taken = taken_count_;
     if (taken == 0) return;

@@ -44,8 +44,9 @@ class BroadcastQueue {
     return queued;
   }
 
-  /// Encodes and queues the updates of the marked changes of a table, from `first` on. Returns the first
-  /// change that is not done: its update does not fit, and `may_evict` is false.
+  /// Encodes and queues an update for each change in the table's change list that is marked for relaying, starting at
+  /// index `first`. If an update does not fit and `may_evict` is false, it stops and returns the index of that change.
+  /// Otherwise it returns the number of changes.
   uint32_t relay(const MemberTable& members, const RecordView& records, uint32_t first, bool may_evict) {
     view_.word(layout::queue::finishedCount) = 0;
     const MemberRows& rows = members.rows();
@@ -158,8 +159,9 @@ class BroadcastQueue {
     return true;
   }
 
-  /// Evicts entries until a message of `length` fits: the last of the user lane, else the last of the same
-  /// lane. Returns false, and evicts nothing, when a user message cannot fit beside the membership lane.
+  /// Evicts entries until a message of `length` bytes fits. Each victim is the last entry of the user lane or, if that
+  /// is empty, of the message's own lane. A user message never evicts membership updates: if it cannot fit beside them,
+  /// nothing is evicted and the result is false.
   bool ensure_capacity(uint32_t lane_number, uint32_t length) {
     if (lane_number == layout::lane::user) {
       if (membership_.count() >= view_.capacity) return false;

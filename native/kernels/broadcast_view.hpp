@@ -1,6 +1,6 @@
-// The arena of a broadcast queue for its parts. Sizes are checked once at attach, and every index when it is
-// read. Other code of the process can write to the arena, so numbers from it are limited to valid ranges: a
-// damaged arena gives wrong answers, but no invalid memory access.
+// A view of a broadcast queue's arena, which its lanes, heap and index share. Sizes are checked once at attach, and
+// every index when it is read. Other code of the process can write to the arena, so numbers from it are limited to
+// valid ranges: a damaged arena gives wrong answers, but no invalid memory access.
 #pragma once
 
 #include <bit>

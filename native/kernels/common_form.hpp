@@ -1,6 +1,6 @@
-// A faster way to read what memberlist and hearsay always send: maps with all keys in byte order, and
-// integers and strings in their usual forms (protocol §4.2). Any other message, also an invalid one, is left
-// to RecordDecoder. So this code never rejects a message, and both ways produce the same record.
+// A fast decoder for the encoding that memberlist and hearsay always use: maps with all keys in byte order, and
+// integers and strings in their usual forms (protocol §4.2). Any other message, valid or not, is left to RecordDecoder.
+// So this code never rejects a message, and both decoders produce the same record.
 #pragma once
 
 #include <cstddef>

@@ -80,8 +80,8 @@ class Delta {
     return used;
   }
 
-  /// Reads a block in the inbox of a codec, whose header was checked, into its records. Returns how many, or
-  /// -REJECT.
+  /// Decodes a block from the codec's inbox into the codec's records. The caller has checked the header of the codec's
+  /// arena. Returns the number of records, or -REJECT.
   int32_t decode(const CodecView& codec, uint32_t from, uint32_t length) {
     return DeltaReader(codec, dictionary_, dictionary_capacity_).read(from, length);
   }
@@ -152,8 +152,8 @@ class Delta {
     has_previous_ = true;
   }
 
-  /// Writes a name: the number of bytes that it shares with the previous name, the number of other bytes, and
-  /// these.
+  /// Writes a name with prefix compression: the length of the prefix that it shares with the previous name, the length
+  /// of the rest, and the rest itself.
   void put_name(std::span<const uint8_t> name) {
     using namespace layout;
     name = name.first(std::min<std::size_t>(name.size(), kNameBytesMax));
@@ -203,8 +203,8 @@ class Delta {
     columns_[column][state_.tops[column]++] = static_cast<uint8_t>(value);
   }
 
-  /// A column is kDeltaRowBytesMax longer than a block, so this row fits even when the rows before have
-  /// filled one.
+  /// Needs no bounds check. Each column is kDeltaRowBytesMax longer than a block, so the current row fits even when the
+  /// earlier rows have filled a whole block.
   void put_bytes(uint32_t column, std::span<const uint8_t> bytes) {
     if (!bytes.empty()) std::memcpy(columns_[column] + state_.tops[column], bytes.data(), bytes.size());
     state_.tops[column] += static_cast<uint32_t>(bytes.size());

@@ -1,5 +1,6 @@
-// Reads a block of delta into the records of a codec. The specification is src/kernels/js/delta-reader.ts.
-// Every offset and length is checked before use, and a block is accepted as a whole or not at all.
+// Reads a block of rows from a delta push-pull into the records of a codec. The specification is
+// src/kernels/js/delta-reader.ts. Every offset and length is checked before use, and a block is accepted as a whole or
+// not at all.
 #pragma once
 
 #include <algorithm>
@@ -119,8 +120,8 @@ class DeltaReader {
     codec_.set_word(codec::skippedParts, 0);
   }
 
-  /// Reads the head: the number of rows, the bytes of names and addresses (into scratch_end_), and where the
-  /// columns are.
+  /// Reads the head of a block and returns the number of rows. It also stores the total length of all names and
+  /// addresses in scratch_end_, and the bounds of each column in at_ and ends_.
   uint32_t open(uint32_t start, uint32_t end) {
     using namespace layout;
     at_[kHead] = start;
@@ -229,7 +230,7 @@ class DeltaReader {
       meta_ = string_.offset;
       meta_length_ = string_.length;
     }
-    // The first alive row has no row before it to repeat.
+    // The first alive row must not set sameAbilities, because there is no earlier row to copy them from.
     if (abilities_ == 0) fail(reject::fieldInvalid);
   }
 

@@ -118,7 +118,9 @@ class Digest {
       std::memcpy(out + i * layout::kDigestCellBytes, own_ + i, layout::kDigestCellBytes);
   }
 
-  /// Lists the name halves of all differing items. Returns how many, or -1. `source` contains `cells` cells.
+  /// Compares our table with another member's sketch, which is given as `cells` cells in `source`. For each item that
+  /// differs it lists the name half, which is the 32-bit hash of the member's name. Returns the number of such items,
+  /// or -1 when the sketch cannot be decoded.
   int32_t peel(uint32_t cells, const uint8_t* source) {
     fill_own(cells);
     for (uint32_t i = 0; i < cells; i++) {
@@ -137,7 +139,8 @@ class Digest {
     return found;
   }
 
-  /// Lists the rows whose name half is among the first `count` names, at most name_capacity().
+  /// Lists the rows whose name half (see peel()) is among the first `count` entries of names_, and returns their
+  /// number. `count` is at most name_capacity().
   uint32_t match(uint32_t count) {
     std::memset(lookup_, 0, (std::size_t{lookup_mask_} + 1) * sizeof(Entry));
     for (uint32_t i = 0; i < count; i++) {
@@ -199,8 +202,8 @@ class Digest {
   static constexpr uint64_t kRowsMax = 1u << 21;
   static constexpr uint64_t kCellsMax = 1u << 20;
   static constexpr uint32_t kPassesMax = 64;
-  /// The lookup table is at most half full, so honest names need fewer steps. Names that others have chosen
-  /// to need more are ignored.
+  /// The probe limit of the lookup table. The table is at most half full, so ordinary names need fewer steps. A name
+  /// that was crafted to need more is ignored.
   static constexpr uint32_t kStepsMax = 128;
   static constexpr uint64_t kSuspect = 0x9e3779b97f4a7c15u;
   static constexpr uint32_t kWanted = 1;
@@ -211,8 +214,9 @@ class Digest {
 
   static uint64_t mixed(Item item) { return mix64((uint64_t{item.name} << 32) | item.state); }
 
-  /// Calculates the four cells of an item, one in each quarter. Four cells and not three, because two items
-  /// in exactly the same cells cannot be separated. In small sketches this is the usual reason for failure.
+  /// Calculates the four cells of an item, one in each quarter of the sketch. Two items that share all their cells
+  /// cannot be separated, which is the usual reason why a small sketch fails to decode. Four cells make that rarer than
+  /// three would.
   static Place place(Item item, uint32_t quarter) {
     const uint64_t first = mixed(item);
     const uint64_t second = mix64(first);

@@ -1,4 +1,5 @@
-// Which datagrams the member table merges without the engine. The specification is src/kernels/js/fast-merge.ts.
+// Decides which datagrams the member table merges without the engine. The specification is
+// src/kernels/js/fast-merge.ts.
 #pragma once
 
 #include <cstdint>
@@ -61,8 +62,9 @@ inline bool is_common_update(const MemberRows& rows, Interner& profiles, const R
   return (row.ext & ext::fast) != 0 && rows.accuser != 0;
 }
 
-/// True for a ping for us from a verified living member, from which the engine would learn nothing. Responder in
-/// src/protocol/probe/responder.ts answers it with the standing ack.
+/// True for a plain ping, which the engine does not need to see. Such a ping is addressed to us, comes from an alive
+/// member that we have heard from directly before, and tells us nothing new about that member. It can be answered with
+/// the standing ack, an ack that the engine has encoded in advance (Responder in src/protocol/probe/responder.ts).
 inline bool is_plain_ping(const MemberRows& rows, Interner& names, Interner& profiles, const RecordView& view,
                           const Record& ping, std::span<const uint8_t> ip, uint32_t port) {
   using namespace layout;

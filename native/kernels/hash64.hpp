@@ -1,9 +1,9 @@
 // The two 64-bit hashes of hearsay. The specification is src/kernels/js/hash64.ts; the results are the same
 // on every machine.
 //
-// XXH3-64 (Yann Collet, xxHash specification 0.2.0, with a seed) is for checksums. SipHash-2-4 (Aumasson and
-// Bernstein 2012) is for records that others choose: without the key nobody can prepare two records that
-// collide.
+// XXH3-64 (Yann Collet, xxHash specification 0.2.0, with a seed) is for checksums. SipHash-2-4 (Aumasson and Bernstein
+// 2012) is for records whose content other members control, because nobody can craft two colliding records without
+// knowing the key.
 #pragma once
 
 #include <cstddef>

@@ -60,7 +60,8 @@ struct Datagram {
   std::span<const uint8_t> bytes;
 };
 
-/// Survives any bytes in its memory: the geometry is not stored there.
+/// Corrupt content in the table's memory cannot cause an invalid access, because the number and size of the rows are
+/// kept in this object and not in that memory.
 class HeartbeatTable {
  public:
   static constexpr double kNever = std::numeric_limits<double>::infinity();
@@ -90,20 +91,22 @@ class HeartbeatTable {
   void set(size_t at, double value) { std::memcpy(memory_ + at, &value, sizeof value); }
   void add(size_t at, double value) { set(at, get(at) + value); }
 
-  /// The heartbeat table's time at this time of the monotonic clock.
+  /// Converts a time of the monotonic clock to the heartbeat table's clock.
   double now(double monotonic_ms) const {
     const double stopped_ms = get(heartbeat_header::stopped_ms);
     return stopped_ms == kNever ? monotonic_ms - get(heartbeat_header::origin_ms) : stopped_ms;
   }
 
-  /// True when the member of this row expects this datagram. Then there is nothing else to do for it.
+  /// If this datagram is exactly the heartbeat that the row expects, records its arrival and returns true. The datagram
+  /// then needs no further handling.
   bool take(uint32_t row, double now_ms, const Datagram& got) {
     if (!is_expected(row, got) || !std::ranges::equal(datagram(datagram_at(row, 0)).bytes, got.bytes)) return false;
     hear(row, now_ms);
     return true;
   }
 
-  /// Takes a heartbeat that differs from the expected one only in its digest, and returns that.
+  /// Accepts a heartbeat that differs from the expected one only in its digest, and makes it the expected one. Returns
+  /// the new digest, or nothing for any other datagram.
   std::optional<uint32_t> renew(uint32_t row, double now_ms, const Datagram& got, std::span<const uint8_t> plain) {
     if (!is_expected(row, got)) return {};
     const auto known = datagram(datagram_at(row, 2)).bytes;
@@ -122,12 +125,13 @@ class HeartbeatTable {
            plain[at + 3];
   }
 
-  /// True when datagrams for the member of this row may be finished without TypeScript.
+  /// True when the fast path may handle datagrams for the member of this row without TypeScript.
   bool is_open(uint32_t row, double now_ms) const {
     return row < rows_ && now_ms >= get(row_at(row) + heartbeat_row::closed_until_ms);
   }
 
-  /// These two are for a row that is open. Its ack without the sequence number; empty when the engine answers.
+  /// Returns the row's standing ack: an ack that the engine has encoded in advance, without the sequence number. It is
+  /// empty when the engine must answer pings itself. Call this and count_finished() only if is_open() is true.
   std::span<const uint8_t> standing_ack(uint32_t row) const { return datagram(datagram_at(row, 3)).bytes; }
 
   void count_finished(uint32_t row, size_t bytes, size_t ack_bytes) {
@@ -190,10 +194,11 @@ class HeartbeatTable {
   Datagram next_heartbeat(uint32_t row, double now_ms) {
     const size_t at = row_at(row);
     const double every_ms = get(at + heartbeat_row::every_ms);
-    // The phase is kept. Otherwise all rows would fall into step after a pause.
+    // Keep the row's phase. Otherwise all rows would send at the same moment after a pause.
     const double due_ms = get(send_at(row));
     const double periods = (now_ms - due_ms) / every_ms;
-    // From 2^53 on every double is an integer. A NaN fails the comparison too.
+    // Round down to whole periods. A double of 2^53 or more is an integer already. NaN fails the comparison, so it is
+    // never cast either.
     const double missed =
         periods >= 0 && periods < 0x1p53 ? static_cast<double>(static_cast<uint64_t>(periods)) : periods;
     set(send_at(row), due_ms + (missed + 1) * every_ms);

@@ -87,7 +87,8 @@ class Interner {
     uint32_t id;
   };
 
-  /// The parts of a search, for at most kBlockBytesMax bytes.
+  /// hash_of() and find() are the two steps of lookup(), so that a caller can prefetch in between. `bytes` must not be
+  /// longer than kBlockBytesMax.
   uint32_t hash_of(std::span<const uint8_t> bytes) const {
     return murmur3(bytes.data(), static_cast<uint32_t>(bytes.size()), words_[layout::interner::hashSeed / 4]);
   }
@@ -98,12 +99,12 @@ class Interner {
   /// The first id that a search for this hash looks at. It is usually the right one.
   uint32_t first_id(uint32_t hash) const { return buckets_[hash & mask_]; }
 
-  /// Each of these asks for the memory that the next one reads.
+  /// These prefetch the memory that a search reads, in this order: the bucket, its entry, and the entry's bytes.
   void fetch_bucket(uint32_t hash) const { fetch(buckets_ + (hash & mask_)); }
   void fetch_entry(uint32_t id) const { fetch(entries_ + (id - 1 < capacity_ ? id - 1 : 0)); }
   void fetch_bytes(uint32_t id) const { fetch(bytes(id).data()); }
 
-  /// Like intern() above, for bytes that were searched for after the last change.
+  /// Like intern() above, but reuses the result of find(). The interner must not have changed since that call.
   uint32_t intern(std::span<const uint8_t> bytes, Found found) {
     const auto length = static_cast<uint32_t>(bytes.size());
     const auto [hash, known] = found;
@@ -193,7 +194,8 @@ class Interner {
     std::memcpy(&known, words_ + interner::hashKey / 4, sizeof known);
     if (epoch != 0 && known == key) return;
     std::memcpy(words_ + interner::hashKey / 4, &key, sizeof key);
-    // After 2^32 keys the numbers start again. By then all hashes of the first keys have been replaced.
+    // The epoch wraps around after 2^32 keys. By then all hashes that were cached in the first epochs have been
+    // replaced.
     epoch = epoch == 0xffffffffu ? 1 : epoch + 1;
   }
 

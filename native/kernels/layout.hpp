@@ -200,7 +200,7 @@ namespace hearsay::layout {
 inline constexpr char kExtKey[] = "Hs";
 /// Map key of a member's layers (LAYERS_KEY).
 inline constexpr char kLayersKey[] = "Hl";
-/// Map key of a member's start (START_KEY).
+/// Map key of a member's start time (START_KEY).
 inline constexpr char kStartKey[] = "Hb";
 /// Map key of the digest in a heartbeat (DIGEST_KEY).
 inline constexpr char kDigestKey[] = "Hd";

@@ -84,7 +84,8 @@ class LzwDecoder {
   static constexpr uint32_t kFirstHigh = 257;
   static constexpr uint32_t kWidthMax = 12;
 
-  /// Copies byte by byte where the ranges overlap, so that bytes written early are read again.
+  /// Copies forward. If the ranges overlap it copies byte by byte, because the end of the string then repeats bytes
+  /// that this same copy has just written.
   static void copy_forward(uint8_t* to, const uint8_t* from, uint32_t size) {
     if (static_cast<std::size_t>(to - from) >= size) {
       std::memcpy(to, from, size);

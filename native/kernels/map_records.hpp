@@ -88,7 +88,7 @@ class MapRecordReader {
     return value % 2 == 0 ? value / 2 : -(value + 1) / 2;
   }
 
-  /// Reads a length and skips so many bytes. Writes their offset and their number.
+  /// Reads a length prefix and skips that many bytes. Stores their offset in out[0] and their length in out[1].
   void span(uint32_t max, uint32_t* out) {
     out[1] = static_cast<uint32_t>(varint(max));
     out[0] = at_;

@@ -82,7 +82,8 @@ class MemberRows {
  public:
   static constexpr uint32_t kNone = 0xffffffffu;
 
-  /// What the journal says about the changes of the present call. Those of the fast path are not listed in OUT.
+  /// The context of the current call, which note() writes into the journal. While `is_fast_merge` is set, changes go
+  /// only to the journal, and not to the list of changes (the section OUT).
   double now_ms = 0;
   bool is_fast_merge = false;
   uint32_t accuser = 0;
@@ -97,7 +98,7 @@ class MemberRows {
     const uint64_t name_capacity = words[table::nameCapacity / 4];
     const uint64_t out_capacity = words[table::outCapacity / 4];
     const uint64_t pick_capacity = words[table::pickCapacity / 4];
-    // Up to 2^21 random positions are exact (prng.hpp).
+    // The capacity is limited to 2^21, because prng::below() matches its TypeScript twin only up to that bound.
     if (capacity == 0 || capacity > (1u << 21) || out_capacity == 0) return false;
     const uint64_t picks = table::outOffset + out_capacity * change::stride;
     const uint64_t rows = picks + align8(pick_capacity * 4);
@@ -119,8 +120,8 @@ class MemberRows {
   uint32_t name_capacity() const { return name_capacity_; }
   uint32_t* prng() { return words_ + layout::header::prng / 4; }
 
-  /// Makes the sequence lock odd. Returns false when it was odd already; then the earlier caller has to end
-  /// it.
+  /// Begins a write by making the seqlock's counter odd. Returns false when an outer caller has begun a write already.
+  /// Pass the result to end(), so that only the outermost caller ends the write.
   bool begin() {
     std::atomic_ref<uint32_t> seq(words_[layout::header::seq / 4]);
     if ((seq.load(std::memory_order_relaxed) & 1) != 0) return false;
@@ -152,7 +153,7 @@ class MemberRows {
   bool is_used(uint32_t slot) const { return slot < capacity_ && rows_[slot].name_id != 0; }
   bool is_self(uint32_t slot) const { return word(layout::table::selfSlot) == slot + 1; }
 
-  /// Position below live().
+  /// Returns the slot at a position of the probe list. `position` must be below live().
   uint32_t slot_at(uint32_t position) const {
     const uint32_t slot = order_[position];
     return slot < capacity_ ? slot : 0;
@@ -165,7 +166,7 @@ class MemberRows {
     return slot < capacity_ ? slot : kNone;
   }
 
-  /// Asks for the memory that slot_of() reads, then for that of its row.
+  /// These prefetch the index entry that slot_of() reads, and the row to which that entry points.
   void fetch_slot_of(uint32_t name_id) const { fetch(slot_of_ + (name_id < name_capacity_ ? name_id : 0)); }
   void fetch_row_of(uint32_t name_id) const { fetch(&row(slot_of(name_id))); }
 
@@ -313,7 +314,8 @@ class MemberRows {
   /// Signals a change to readers on other threads.
   void mark_changed() { word(layout::header::changeCount)++; }
 
-  /// Takes a row out of the digests before it changes, and puts it back afterwards.
+  /// Adds a row to the table's digests (`sign` 1) or subtracts it (`sign` -1). Subtract a row before changing it, and
+  /// add it again afterwards.
   void tally(const Row& row, uint32_t sign) {
     if (row.status > layout::status::suspect) return;
     const uint32_t state = state_hash(row.position, row.incarnation, row.ext);

@@ -62,8 +62,8 @@ class MemberTable {
     return used;
   }
 
-  /// Merges the records of a datagram from this address, as far as they need no decision. Returns true when that
-  /// was all of them.
+  /// Merges the records of a datagram on the fast path, and stops at the first record that needs a decision by the
+  /// engine. `ip` and `port` are the sender's. Returns true when all records were merged.
   bool absorb(double now_ms, const RecordView& view, uint32_t first, uint32_t count, std::span<const uint8_t> ip,
               uint32_t port) {
     return is_common_datagram(rows_, *names_, *profiles_, view, first, count, ip, port) &&
@@ -76,7 +76,7 @@ class MemberTable {
     const bool began = rows_.begin();
     rows_.now_ms = now_ms;
     rows_.word(table::outCount) = 0;
-    // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4).
+    // If we declare ourselves dead, "From" equals "Node" in the message, which means that we leave (§9.4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
     accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord, evidence);
     rows_.end(began);
@@ -132,7 +132,7 @@ class MemberTable {
     return changed ? 1 : 0;
   }
 
-  /// Writes the message that passes on a change of the list, and returns its length. Returns 0 when `capacity`
+  /// Encodes the message that gossips an entry of the change list, and returns its length. Returns 0 when `capacity`
   /// may not be enough, or when the record of an accusation is gone.
   uint32_t encode_update(const RecordView& records, const Change& change, uint8_t* out, uint32_t capacity) const {
     using namespace layout;
@@ -177,9 +177,9 @@ class MemberTable {
   static constexpr uint32_t kPlus = 1;
   static constexpr uint32_t kMinus = 0xffffffffu;
 
-  /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a
-  /// process with thousands of tables none of it is in the processor's cache. To wait for one piece after the
-  /// other would take longer than all the work. So each loop asks for what the next one reads.
+  /// Looks up the names of several records, and prefetches their rows and profiles together. In a process with
+  /// thousands of tables none of this memory is in the CPU cache, and one cache miss after another would take longer
+  /// than the merge itself. So each loop prefetches what the next loop reads.
   void look_ahead(const RecordView& view, uint32_t first, uint32_t count, Interner::Found* found) {
     std::span<const uint8_t> names[kAhead];
     for (uint32_t i = 0; i < count; i++) {
@@ -239,11 +239,11 @@ class MemberTable {
     return record.port != 0 ? record.port : rows_.word(layout::table::defaultPort);
   }
 
-  /// Layers count only together with capability flags. A record without them comes from a member, or through
-  /// a member, that does not know layers.
+  /// The record's layers are valid only if it also has capability flags. A record without flags was written or relayed
+  /// by a member that does not support layers.
   static uint32_t layers_in(const Record& record) { return record.ext != 0 ? record.layers : 0; }
 
-  /// 0 when the record has no start that counts.
+  /// Returns the start time of the member's process, ms; 0 when the record has no valid one.
   static uint64_t start_in(const RecordView& view, const Record& record) {
     if ((layers_in(record) & layout::kStartBit) == 0 || !view.is_inside(record.from_offset, record.from_length))
       return 0;
@@ -280,8 +280,8 @@ class MemberTable {
     return since_ms < 0 || now_ms - since_ms > age_ms;
   }
 
-  /// Applies one record. `found` is what look_ahead() has found for its name. Returns need::none when it
-  /// is done. Else returns what is missing, and nothing has changed.
+  /// Applies one record. `found` is what look_ahead() has found for its name. Returns need::none on success. Otherwise
+  /// it changes nothing, and returns a need:: code that says what it lacks.
   uint32_t apply(double now_ms, const RecordView& view, uint32_t index, uint32_t merge_flags, Interner::Found found) {
     using namespace layout;
     const Record record = view.record(index);
@@ -356,12 +356,13 @@ class MemberTable {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
         return need::none;
       }
-      // A hearsay process outbids its predecessor's incarnation, so that no late accusation applies to it.
+      // Only a member without capability flags may move without a higher incarnation. A hearsay process must exceed the
+      // incarnation of its previous process, so that late accusations of that process do not apply to it.
       if (record.ext == 0) update_flags |= update_flag::address_update;
       flags |= change_flag::addressChanged;
     }
 
-    // 6, 7, 9. Believe any incarnation of an unknown member, and of our own start.
+    // 6, 7, 9. The limit on incarnation leaps applies neither to an unknown member nor to our own bootstrap record.
     const bool is_trusted = is_created || is_bootstrap;
     const uint32_t incarnation = is_trusted ? record.number : counted_incarnation(known_incarnation, record.number);
     const bool is_leap = incarnation != record.number;
@@ -412,9 +413,9 @@ class MemberTable {
     return need::none;
   }
 
-  /// Adds details from an alive message at a known incarnation: newer capability flags, or the layers and the
-  /// start if we do not know them yet (we may have heard of the member through one that does not pass them
-  /// on). These two alone are not gossiped. Returns need::none, or what is missing.
+  /// Takes new details from an alive message whose incarnation we already know. These are newer capability flags, or
+  /// layers and a start time that we lack because the member that relayed to us did not pass them on. Only a change of
+  /// flags is gossiped. Returns need::none, or what is missing.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);
@@ -454,8 +455,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// Makes a row for an unknown name and sets `slot`. Or returns what is missing; then only the order of free
-  /// ids has changed.
+  /// Creates a row for an unknown name and sets `slot`. On failure it returns what is missing, and has changed nothing
+  /// but the order of the interners' free ids.
   uint32_t create_row(std::span<const uint8_t> name, Interner::Found found, uint32_t& slot) {
     using namespace layout;
     if (!rows_.has_row()) return need::rows;
@@ -533,7 +534,7 @@ class MemberTable {
     if (!ext_supersedes(row.ext, row.incarnation, ext, incarnation)) return false;
     const uint32_t changed = (ext ^ row.ext) & ((1U << ext::sequenceShift) - 1);
     if ((changed & ext::stalled) != 0) flags |= change_flag::stallChanged;
-    // Only the watchers of a member on the ring need its pause level.
+    // Do not gossip a change of the pause level alone: only the ring neighbours that watch the member need it.
     if ((ext & ext::fast) != 0 && changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
     rows_.tally(row, kMinus);
     row.ext = ext;

@@ -121,7 +121,8 @@ class NodeStateWriter {
     sink_.bytes(text, Size - 1);
   }
 
-  /// Writes a value that nearly always has this length, which saves a call of memcpy().
+  /// Writes a value whose length is nearly always `Length`. In that case the copy has a constant size, which saves a
+  /// call of memcpy().
   template <uint32_t Length>
   void usually(std::span<const uint8_t> value) {
     if (value.size() != Length) {

@@ -66,7 +66,7 @@ class PacketCodec {
       if (code != reject::none) {
         take_back(first_record, first_scratch);
         skipped_parts_ = first_skipped;
-        // Earlier datagrams have used the space that this one needs. The next call has all of it.
+        // Earlier datagrams have used up the space that this one needs. Leave it for the next call, which starts empty.
         if (code == reject::oversized && (first_record > 0 || first_scratch > scratch_)) break;
       }
       store(at + packet::result, 0u - code);
@@ -103,8 +103,8 @@ class PacketCodec {
     return code == reject::none ? static_cast<int32_t>(at - inbox_) : -static_cast<int32_t>(code);
   }
 
-  /// Skips up to `count` whole structs of at most `bytes_max` bytes each. Returns how many, times 2^32, plus
-  /// their bytes.
+  /// Skips up to `count` whole structs of at most `bytes_max` bytes each. The result has the number of skipped structs
+  /// in its upper 32 bits, and their total length in the lower 32.
   static uint64_t skip_structs(const uint8_t* source, std::size_t length, uint32_t count, uint32_t bytes_max) {
     const auto end = static_cast<uint32_t>(std::min(length, kOutputMax));
     uint32_t at = 0;

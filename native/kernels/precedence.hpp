@@ -59,7 +59,7 @@ inline Precedence supersedes(uint32_t known_status, uint32_t known_incarnation, 
   }
 }
 
-// At the largest u32 it stays there. If it started again at 0, everybody would ignore it as old.
+// The incarnation saturates at the largest u32. If it wrapped around to 0, all members would ignore it as outdated.
 inline uint32_t refuting_incarnation(uint32_t own, uint32_t accused) {
   const uint32_t base = accused > own ? accused : own;
   return base == 0xffffffffu ? base : base + 1;
@@ -80,8 +80,8 @@ inline bool layers_contradict(uint32_t own_ext, uint32_t own_layers, uint32_t cl
   return own_ext != 0 && claimed_layers != 0 && claimed_layers != own_layers;
 }
 
-/// True when two starts belong to different processes of a member. 0 is an unknown start, which proves
-/// nothing.
+/// True when two start times belong to different processes of a member. 0 means that the time is unknown, and never
+/// counts as different.
 inline bool are_different_boots(uint64_t start_ms, uint64_t other_ms) {
   return start_ms != 0 && other_ms != 0 && start_ms != other_ms;
 }

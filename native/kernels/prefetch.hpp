@@ -2,8 +2,8 @@
 
 namespace hearsay::kernels {
 
-/// Asks the processor for memory that will be needed soon, without waiting for it. The tables of a load test are
-/// never in the cache.
+/// Prefetches memory that will be needed soon. This matters in a load test, whose thousands of member tables do not fit
+/// into the CPU cache.
 inline void fetch(const void* at) {
 #ifdef __GNUC__
   __builtin_prefetch(at);

@@ -1,5 +1,5 @@
-// The profile (layers, versions, port, IP, metadata, start) in an alive record, to compare with the known
-// one. The specification is src/kernels/js/profile-draft.ts.
+// Builds a member's profile from an alive record, so that it can be compared with the stored one. A profile consists of
+// layers, versions, port, IP, metadata and start time. The specification is src/kernels/js/profile-draft.ts.
 #pragma once
 
 #include <algorithm>
@@ -102,8 +102,8 @@ class ProfileDraft {
     set_details(layers, start_ms);
   }
 
-  /// Keeps what a relay has left out: memberlist passes on no layers (`has_ext` is false), and older releases
-  /// of hearsay pass on no start.
+  /// Copies from the known profile the fields that a relaying member has dropped. memberlist drops the layers and the
+  /// start time (`has_ext` is then false), and older releases of hearsay drop the start time.
   void keep_details(const Profile& known, bool has_ext) {
     const bool is_start_lost = (layers_ & layout::kStartBit) != 0 && start_ms_ == 0;
     if (!has_ext || is_start_lost) set_details(has_ext ? layers_ : known.layers(), known.start_ms());

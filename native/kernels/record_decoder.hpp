@@ -237,8 +237,8 @@ class RecordDecoder {
         uint32_t offset = 0;
         if (!take_bytes(reader, offset)) return false;
         set32(target, record::sourceIpOffset, reader.length() == 0 ? 0 : offset);
-        // The length field has one byte. No valid address has 255 bytes, so check() refuses everything that
-        // is cut here.
+        // The length field has one byte, so longer lengths are clamped to 255. That is not a valid address length, so
+        // check() still rejects the record.
         target[record::sourceIpLength] = static_cast<uint8_t>(std::min(reader.length(), 255u));
         return true;
       }
