@@ -3,9 +3,9 @@ import { STATUS } from '../wire/constants.ts';
 import type { SimNode } from './node/sim-node.ts';
 
 /**
- * Finds out whether all nodes agree on who is alive, without reading all tables after every step. A node with
- * a wrong number of alive members cannot agree, and this number is checked only after the node has done
- * something.
+ * Finds out whether all nodes agree on who is alive, without reading all tables after every step. It tracks whether
+ * each node counts the right number of alive members, and rechecks a node only after that node has run. The tables are
+ * compared only when all counts are right.
  */
 export class Agreement {
   /** Number of running nodes. */

@@ -33,12 +33,12 @@ export interface SimulationOptions {
    */
   readonly history?: number | undefined;
   /**
-   * True, the default: all nodes keep names and metadata in one place, so that 10,000 of them fit into
-   * memory. False: each has its own, and reuses the ids of forgotten members as a real process does.
+   * True, the default: all nodes share one store of names and metadata, so that 10,000 nodes fit into memory. False:
+   * each node has its own store, and reuses the ids of forgotten members as a real process does.
    */
   readonly shareKernels?: boolean | undefined;
   /**
-   * How often a node looks for failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
+   * How often a node tries to reconnect to failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
    * 30,000.
    */
   readonly rejoinIntervalMs?: number | undefined;

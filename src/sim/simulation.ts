@@ -212,10 +212,9 @@ export class Simulation {
   }
 
   /**
-   * The Cluster of a node, for code that needs one. It gets a 'join' for everybody whom the node knows
-   * already, as after Cluster.start(). Virtual time passes while somebody waits for one of its calls. For
-   * everything else that takes time see runAsync() and untilAsync(). After a restart the node has a new
-   * Cluster.
+   * The Cluster of a node, for code that needs one. It gets a 'join' for everybody whom the node knows already, as
+   * after Cluster.start(). Virtual time advances by itself while a call to the Cluster is pending. To wait for anything
+   * else, use runAsync() or untilAsync(). After a restart the node has a new Cluster.
    */
   cluster(name: string): Cluster {
     const node = this.node(name);

@@ -43,7 +43,8 @@ class HistoryReader {
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
   /**
-   * One element for each addition to the counter since the last checkpoint, and the counter's value at that checkpoint.
+   * `#counters` lists the process behind each increment of the counter since the last checkpoint. `#count` is the
+   * counter's value at that checkpoint.
    */
   #counters: ProcessId[] = [];
   #count = 0;
@@ -112,7 +113,8 @@ class HistoryReader {
     const calls = [...this.#calls].sort(([, a], [, b]) => (a.index ?? 0) - (b.index ?? 0));
     for (const [id, { kind, isOrdered, delivered = 0, index = 0, receipts }] of calls) {
       if (kind !== 'broadcast') continue;
-      // Allow for receivers that have ended: a process may be killed between its acknowledgement and its own report.
+      // Allow for receivers that have ended: a process may be killed after it has acknowledged a broadcast, but before
+      // its program has recorded the receipt.
       const nextCheckpoint = this.#checkpointsAt.find((at) => at > index) ?? Number.POSITIVE_INFINITY;
       const unknown = [...this.#endedAt].filter(
         ([processId, at]) => at > index && at < nextCheckpoint && !receipts.has(processId),

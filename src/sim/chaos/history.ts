@@ -39,7 +39,7 @@ export type Report =
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
   /** It is about to add 1 to the counter. */
   | { readonly type: 'counted' }
-  /** The registry offers an instance of a previous process of a member that has just joined. */
+  /** A member has just rejoined, and the registry still offers an instance that its previous process registered. */
   | { readonly type: 'ghost'; readonly instance: string }
   /** Its keys.rotate() has resolved. `isHealthy`: it was called in a healthy cluster. */
   | { readonly type: 'rotated'; readonly key: string; readonly isComplete: boolean; readonly isHealthy: boolean }

@@ -7,11 +7,14 @@ import { Workload } from './workload.ts';
 /** Time limit for a healed cluster to merge, ms. It equals two default rejoin intervals. */
 export const MERGE_MS = 60_000;
 /**
- * Further limit until its maps and registries are equal and all calls have settled, ms: the time for which
- * mass-loss protection keeps instances, and a rejoin interval.
+ * The additional time limit for maps and registries to become equal and for all calls to settle, ms. It is the time for
+ * which the registry's mass-loss protection keeps instances, plus one rejoin interval.
  */
 export const REPAIR_MS = 90_000;
-/** Limit for the calls of a roll call, ms: the default timeout of ask(). */
+/**
+ * The time limit of a roll call, ms. In a roll call, some members of the healed cluster call all others, and every call
+ * must arrive. The value is the default timeout of ask().
+ */
 const ROLL_CALL_MS = 5000;
 /** A process that waits this long for a CPU may rightly be declared dead, ms. */
 const STARVED_MS = 200;
@@ -102,7 +105,10 @@ export class ChaosRun {
     }
   }
 
-  /** Cuts a member of a settled cluster off for `ms`. Mass-loss protection must keep its instances. */
+  /**
+   * Cuts a member of a settled cluster off for `ms`. Meanwhile, mass-loss protection must keep the member's registry
+   * from dropping any instance.
+   */
   async isolate(name: string, ms: number): Promise<void> {
     const testbed = this.#testbed;
     testbed.perform(name, { kind: 'watch', isOn: true });
@@ -124,8 +130,9 @@ export class ChaosRun {
   }
 
   /**
-   * Ends all faults and waits until the members agree: on the membership within `mergeMs`, and on everything
-   * within REPAIR_MS more. Then members call all others. Throws when the history so far breaks a guarantee.
+   * Ends all faults and waits until the members agree. They must agree on the membership within `mergeMs`, and on maps
+   * and registries within a further REPAIR_MS. Then it runs a roll call. Throws when the history so far breaks a
+   * guarantee.
    */
   async settle(mergeMs = MERGE_MS): Promise<void> {
     const testbed = this.#testbed;
@@ -161,9 +168,9 @@ export class ChaosRun {
   }
 
   /**
-   * On a machine whose CPUs are shared, a process can be paused although the schedule has no such fault. The returned
-   * function reports whether a member has been declared dead since this call, and the kernel confirms that it was
-   * starved.
+   * Starts watching for CPU starvation, which can pause a process on a busy machine although the schedule has no such
+   * fault. The returned function reports whether some member was both declared dead and, according to the operating
+   * system, starved since this call.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;

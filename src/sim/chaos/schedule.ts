@@ -36,8 +36,8 @@ export interface Scale {
 }
 
 /**
- * A duration that is longer than a member is remembered in the table (30 s) and than mass-loss protection lasts (120
- * s).
+ * The duration of a long partition, ms. It exceeds both the time for which a dead member stays in the table (30 s) and
+ * the duration of the registry's mass-loss protection (120 s).
  */
 const LONG_MS = 130_000;
 /**

@@ -4,7 +4,7 @@ import type { Operation } from './program.ts';
 
 /** Sizes of broadcasts: most fit into a packet, and the last travels in parts. */
 const BROADCAST_BYTES = [0, 0, 0, 0, 0, 0, 0, 900, 900, 20_000] as const;
-/** Broadcasts in one turn. From the second on they travel as a batch. */
+/** How many broadcasts a process sends in one turn. All but the first travel together as a batch. */
 const BURSTS = [1, 1, 1, 1, 3, 6] as const;
 const FIRST_PORT = 8000;
 const PORTS = 1000;
@@ -55,7 +55,10 @@ export class Workload {
     return { kind: 'rotate', id: this.#id(processId), key, isHealthy };
   }
 
-  /** Calls by which `processId` reaches all others in each way. */
+  /**
+   * Returns the operations of a roll call: `processId` contacts all other processes by ask, by broadcast, and by
+   * unreliable and reliable send.
+   */
   rollCall(processId: ProcessId, processIds: readonly ProcessId[]): (Operation & { readonly id: CallId })[] {
     const to = processIds.filter((other) => other !== processId).map(nameOf);
     return [

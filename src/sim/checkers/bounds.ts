@@ -7,9 +7,9 @@ import type { Checker, Simulation } from '../simulation.ts';
 const DATAGRAM_BYTES_MAX = 65_507;
 
 /**
- * Checks that nothing exceeds its limit. At every node, after each run: queue and table are within their
- * capacities, the counters of the queue are correct, each member has at most one entry, and no updates were
- * sent more often than allowed (protocol §10.3). Each packet of updates is at most udpBufferBytes long.
+ * Checks that nothing exceeds its limit. After each run, it checks at every node that the broadcast queue and the
+ * member table are within their capacities and have correct counters. The queue must hold at most one update per
+ * member, and none that has reached the transmit limit (protocol §10.3). Every packet must fit into a UDP datagram.
  */
 export class BoundsChecker implements Checker {
   readonly name = 'bounds';

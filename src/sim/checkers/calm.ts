@@ -6,10 +6,10 @@ import type { Checker, Simulation } from '../simulation.ts';
 import { RejoinPings } from './rejoin-pings.ts';
 
 /**
- * Checks that nothing happens without failures (SWIM §2.2): from `begin()` to `end()` no events about
- * members, and about one ping and one ack per member and period. Members of the fast profile also send a
- * heartbeat in each ring interval, and a ping in one of PROOF_PERIODS. Use it in a network without losses,
- * after all nodes agree and all updates have been sent.
+ * Checks that a cluster without failures stays quiet (SWIM §2.2). Between `begin()` and `end()` there must be no
+ * membership events, and each member may send about one ping and one ack per period. Members of the fast profile may
+ * also send a heartbeat in each ring interval, and one more ping every PROOF_PERIODS periods. Use it in a network
+ * without losses, after all nodes agree and all updates have been sent.
  */
 export class CalmChecker implements Checker {
   readonly name = 'calm';
@@ -30,8 +30,8 @@ export class CalmChecker implements Checker {
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
     if (this.#since === undefined || !('member' in event) || event.type === 'probe') return;
-    // Ignore events about spoofed members: nodes that list one as dead and nodes that list it as left converge at their
-    // next exchange.
+    // Ignore events about spoofed members. Some nodes may list such a member as dead and others as left, and their next
+    // exchange then causes an event.
     if (!this.#since.nodes.has(event.member.name)) return;
     throw new Error(
       `${this.name}: at ${nowMs} ms ${node.name} heard "${event.type}" of ${event.member.name}, and nothing had happened`,
@@ -52,8 +52,8 @@ export class CalmChecker implements Checker {
     let most = 0;
     if (members > 1) {
       for (const node of simulation.up) most += packetsIn(node, periods * periodMs);
-      // Allow for some gossip: a member may have missed updates about another member's process. It finds that out with
-      // a ping and gossips the update, which may be new to one or two other members as well.
+      // Allow for some gossip. A member may have missed an update about another member, and discover that through a
+      // ping. It then gossips the update, and so may one or two other members to which it is new.
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }

@@ -3,8 +3,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks every dead declaration of a running process. Such a death must not be reported as a crash, and no observer may
- * see that process die more often than the present state of the network allows.
+ * Checks every dead declaration of a running process. Such a death must not be reported as a crash. Also, no observer
+ * may declare the same process dead more often than the limit that allow() has set.
  */
 export class DeclarationChecker implements Checker {
   readonly name = 'verdicts';
@@ -17,7 +17,10 @@ export class DeclarationChecker implements Checker {
     this.#simulation = simulation;
   }
 
-  /** Call this when reachability changes. */
+  /**
+   * Resets the counts, and sets how often each observer may declare each running process dead. Call this when
+   * reachability changes.
+   */
   allow(deathsMax: 0 | 1): void {
     this.#deaths.clear();
     this.#deathsMax = deathsMax;

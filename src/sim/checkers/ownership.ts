@@ -38,8 +38,8 @@ export class OwnershipChecker implements Checker {
         const at = (table.rowsOffset + slot * ROW.stride) >>> 2;
         const incarnation = table.u32[at + (ROW.incarnation >>> 2)] as number;
         const id = table.u32[at + (ROW.nameId >>> 2)] as number;
-        // A member that has stopped since the last check has no limit, because it may have raised its incarnation once
-        // more.
+        // Skip members that have stopped, because they may have raised their incarnation between the last check and
+        // their end.
         const highest = byId[id];
         if (highest === undefined || incarnation <= highest) continue;
         throw new Error(

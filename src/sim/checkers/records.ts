@@ -13,9 +13,10 @@ interface Written {
 }
 
 /**
- * Checks the guarantees of a replicated map (docs/maps.md). After healing, each write of a surviving
- * node is on every node, or a newer one is. So nothing that was deleted comes back. It also checks the
- * clocks: a write is later than everything that its writer had seen, and no stamp is ahead of all clocks.
+ * Checks the guarantees of a replicated map (docs/maps.md). After healing, every node must hold each write of a
+ * surviving node, or a newer write of the same key. So nothing that was deleted comes back. It also checks the
+ * timestamps: a write must be later than everything that its writer had seen, and must not be ahead of the fastest
+ * clock.
  */
 export class RecordChecker {
   /** Identifies the checker in its errors. */
@@ -36,7 +37,8 @@ export class RecordChecker {
     const id = `${node.name} ${life}`;
     map.observer = (entry, isLocal) => {
       const latest = this.#latest.get(id);
-      // A dormant tombstone that becomes active again keeps its timestamp. Only new writes must have a later one.
+      // Only new writes need a later timestamp. A dormant tombstone (a copy that a few nodes keep after the others have
+      // collected it) keeps its old timestamp when it is reactivated.
       const isAwakened = isLocal && entry.kind === KIND.tombstone && decodeValue(entry.value)?.base.timeMs === 0;
       if (isLocal && !isAwakened && latest && compare(entry, latest) <= 0) {
         throw new Error(
@@ -94,8 +96,8 @@ function isSameWrite(a: StateEntry, b: StateEntry): boolean {
 }
 
 /**
- * True when a key may be missing: its last version was a deletion, or has expired. Writes that did not
- * survive may still have been known to some nodes.
+ * True when a key may be missing, because `newest` or a later write is a deletion or has expired. Later writes by
+ * processes that have since ended count too, because they may have reached other nodes first.
  */
 function mayBeGone(newest: StateEntry, list: readonly Written[], nowMs: number): boolean {
   return list.some(({ entry }) => {

@@ -1,14 +1,17 @@
 import type { Simulation } from '../simulation.ts';
 
-/** Pings that one member may send at once, and that it may send in each second. */
+/** One member may send a burst of BURST_MAX pings, plus PER_MEMBER_MAX pings per second. */
 const BURST_MAX = 32;
 const PER_MEMBER_MAX = 4;
-/** Pings that the cluster may send in each second for each member that has failed, at the shortest rejoin interval. */
+/**
+ * The additional pings per second that the whole cluster may send for each failed member. The value allows for the
+ * shortest rejoin interval.
+ */
 const PER_FAILURE_MAX = 1.5;
 
 /**
- * Checks the number of pings with which members look for failed members. These pings continue in an otherwise quiet
- * cluster, and the other checkers do not count them.
+ * Checks the number of pings with which members try to reconnect to failed members. These pings continue in an
+ * otherwise quiet cluster, and the other checkers do not count them.
  */
 export class RejoinPings {
   readonly #sinceMs: number;

@@ -21,10 +21,10 @@ const SIGMAS = 4;
 const SLACK = 3;
 
 /**
- * Checks a network with packet loss but without failures, from `begin()` to `end()`. There must be no more
- * false suspicions and packets than the formulas predict (SWIM §3.1, §5.1), and nobody may be declared dead.
- * A probe fails when a packet was lost on the direct way and on each of the k indirect ways of four hops. If
- * streams are tried too, it never fails.
+ * Checks a network with packet loss but without failures, from `begin()` to `end()`. There must be no more false
+ * suspicions and packets than the formulas predict (SWIM §3.1, §5.1), and nobody may be declared dead. A probe fails
+ * when the direct path and all k indirect paths, of four hops each, lose a packet. With the TCP fallback ping it never
+ * fails.
  */
 export class SuspicionChecker implements Checker {
   readonly name = 'suspicions';
@@ -69,7 +69,8 @@ export class SuspicionChecker implements Checker {
       unanswered * indirectly +
       2 * simulation.up.length;
     const sent = after.packets - before.packets - before.rejoinPings.count(simulation);
-    // One lost packet causes many others at once, so their number varies more than that of single events.
+    // One lost packet triggers a whole burst of indirect probes, so the packet count has a larger variance than a count
+    // of independent events.
     this.#compare('packets', sent, packets, packets + unanswered * indirectly ** 2);
   }
 

@@ -3,9 +3,9 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker } from '../simulation.ts';
 
 /**
- * Checks that dead members stay dead. After `bury()`, which says that all nodes agree, no node may report
- * that one of them has joined or is alive. Before that, a node may not have heard of the death yet and still
- * pass on that the member is alive.
+ * Checks that dead members stay dead. Call `bury()` once all nodes agree that some members are gone. From then on, no
+ * node may report that one of these members has joined or is alive. Earlier reports are allowed, because a node that
+ * has not learned of the death may still gossip that the member is alive.
  */
 export class TombstoneChecker implements Checker {
   readonly name = 'tombstones';

@@ -18,9 +18,9 @@ type Connected = (outcome: StreamConnection | Error) => void;
 type Arrival = Uint8Array | Error | undefined;
 
 /**
- * Opens streams between nodes. The systems of both nodes connect, even while a process is paused. Then each
- * piece is sent through the network. When a rule of the network drops a piece, it is never repeated: this
- * direction stays silent, and the deadlines of both sides have to end the stream.
+ * Opens streams between nodes. A connection is established even while a process is paused, because its operating system
+ * does the handshake. Then each piece is sent through the network. When a rule of the network drops a piece, it is
+ * never repeated: this direction stays silent, and the deadlines of both sides have to end the stream.
  */
 export class StreamCourier {
   readonly #timeline: Timeline;
@@ -196,8 +196,8 @@ class SimStream implements StreamConnection {
   }
 
   /**
-   * Handles the next piece in order, whichever step calls this. After a pause, a process gets its steps in no
-   * certain order.
+   * Handles the oldest piece that is waiting. The pieces are queued separately from the timeline's steps, because after
+   * a pause the steps of a process may run in any order.
    */
   #arrive(): void {
     const what = this.#arrivals.shift();

@@ -14,8 +14,9 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial capacity for names. It is large because a merge is interrupted when the names need more space. With
- * alternating backends that would happen at different moments, because each backend has its own names.
+ * Initial capacity of the name store. It is large because growing the store interrupts a merge. Each backend has its
+ * own store, so in a run with mixed backends the interruptions would come at other moments than with one backend, and
+ * the runs would differ.
  */
 const NAMES_MIN = 1024;
 

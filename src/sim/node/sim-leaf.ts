@@ -93,7 +93,9 @@ export class SimLeaf implements Station, Step {
     this.#plan();
   }
 
-  /** @internal The time of a timer has come. There may be several, because an earlier one does not end a later one. */
+  /**
+   * @internal Runs when a timer fires. The timer may be outdated, because scheduling an earlier one does not cancel it.
+   */
   run(): void {
     if (this.#nowMs < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;

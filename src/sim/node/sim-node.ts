@@ -56,7 +56,7 @@ export class SimNode {
   dueMs = -1;
   /** @internal Used by Agreement: the node knows the right number of alive members. */
   hasRightCount = false;
-  /** @internal Looks for its seeds and for failed members in the current process. */
+  /** @internal Tries to reconnect the current process to its seeds and to failed members. */
   rejoiner!: Rejoiner;
   /**
    * How far its wall clock is ahead of the right time, ms. It may be changed at any moment. Only replicated
@@ -173,8 +173,7 @@ export class SimNode {
 
   /** @internal The virtual time at which this process's clock shows `localMs`. */
   simMs(localMs: number): number {
-    // Add a nanosecond: with a rounding error in the other direction, the clock would still show the previous
-    // ms.
+    // Add a nanosecond. Otherwise a rounding error could make the clock still show the previous ms at that time.
     return this.#bornMs + localMs / this.#rate + 1e-6;
   }
 

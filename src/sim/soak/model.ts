@@ -1,4 +1,7 @@
-/** One write, deletion or end of an owner. Times are the simulator's, ms. */
+/**
+ * One version of a cell (see Model). It results from a write, a deletion, or the end of the cell's owner. Times are the
+ * simulator's, ms.
+ */
 export interface Version {
   /** undefined: the cell is empty. */
   readonly value: string | undefined;
@@ -18,7 +21,7 @@ export type Cells = ReadonlyMap<string, string>;
 /**
  * The reference model: what each reader may see of a map, or of the registry. A cell is a shared key, a key of an
  * owner, an element of a set, a register, a counter or an instance. The model knows nothing of replication: the
- * versions of a cell have one order, and each is due everywhere at some time.
+ * versions of a cell are totally ordered, and each has a deadline (`dueMs`) by which all readers must see it.
  */
 export class Model {
   readonly #cells = new Map<string, Version[]>();
@@ -57,8 +60,9 @@ export class Model {
   }
 
   /**
-   * Says what is wrong with what a reader sees; undefined when nothing is. `wallMs` is the reader's clock. Values that
-   * expire by `missedMs` may have been gone from the other members, by their clocks, when the reader came.
+   * Describes how a reader's view violates the model, or returns undefined if it does not. `wallMs` is the reader's
+   * clock. A value that expires by `missedMs` may be missing: members with faster clocks may have dropped it before the
+   * reader synced with them.
    */
   problemOf(seen: Cells, nowMs: number, wallMs: number, missedMs = 0): string | undefined {
     for (const id of new Set([...this.#cells.keys(), ...seen.keys()])) {

@@ -2,8 +2,8 @@ import type { MapOptions } from '../../state/map-options.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * A soak shortens the intervals of its maps, so that 80 s cover 80 rounds of the tombstone collector, 13 TTLs of an
- * owner, and four times the retention of dormant tombstones, which is a week by default.
+ * A soak test shortens the intervals of its maps. A run of 80 s then covers 80 rounds of the tombstone collector, 13
+ * owner TTLs, and four retention periods of dormant tombstones. By default, one such period is a week.
  */
 export const COLLECTOR_MS = 1000;
 export const OWNER_TTL_MS = 6000;

@@ -6,8 +6,8 @@ import type { Cells } from './model.ts';
 /** The name of the one set, register and counter in each map. */
 export const CRDT = 'crdt';
 /**
- * The capacity of the `subscribe()` loop. It is far less than a burst of changes, all of which a consumer that keeps up
- * must still get.
+ * The buffer capacity of the `subscribe()` loop. It is far smaller than a burst of changes, to test that a consumer
+ * that keeps up still gets the whole burst.
  */
 const CAPACITY = 4;
 

@@ -48,8 +48,8 @@ interface Member {
 interface Ending {
   readonly name: string;
   /**
-   * The versions that remove the member's cells. Each comes with the delay after which it is due, counted from when the
-   * last member has noticed the end, ms.
+   * The versions that remove the member's cells, each with a delay in ms. A version is due that long after all members
+   * have noticed that this member has ended.
    */
   readonly versions: readonly (readonly [Version, number])[];
 }

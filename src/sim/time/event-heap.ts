@@ -3,8 +3,9 @@ const CHILDREN = 4;
 
 /**
  * Future events, earliest first; events for the same time keep their order. The heap uses parallel arrays instead of an
- * object per event, because a minute of 10,000 nodes has millions of events. The events themselves stay in their places
- * while the heap moves numbers: moving objects costs more, because the garbage collector must track each move.
+ * object per event, because a minute of 10,000 nodes has millions of events. The events themselves stay at fixed
+ * indexes of #items, and the heap reorders only numbers. Moving object references would cost more, because the garbage
+ * collector must track each move.
  */
 export class EventHeap<T> {
   // The times of the events, in heap order.

@@ -77,8 +77,8 @@ export class Flow {
     atNextTurn(this.#step);
   }
 
-  // This is not an async function, because under a test runner a promise costs more than a turn of the event loop, and
-  // there may be one turn per ms.
+  // This is a callback and not an async loop. It may run once per virtual ms, and under a test runner a promise costs
+  // more than a turn of the event loop.
   readonly #step = (): void => {
     this.#isFlowing = this.#waits.size > 0 || this.#isCalling();
     if (!this.#isFlowing) return;

@@ -4,7 +4,7 @@ import type { Process, Processor, Step, Timeline } from './timeline.ts';
  * stream includes the work of its reader. */
 export const COST_US = { turn: 10, packet: 10, byte: 0.01, streamWrite: 100 } as const;
 
-/** For the sender of a datagram, and again for its receiver. */
+/** The CPU cost of a datagram, µs. It is charged to both the sender and the receiver. */
 export const packetCostUs = ({ length }: Uint8Array): number => COST_US.packet + COST_US.byte * length;
 
 /** A delay that is just long enough for the steps that are due now to run first, ms. */
@@ -19,9 +19,9 @@ export interface CpuBudget {
 }
 
 /**
- * Runs processes in turn, as the threads of one machine do. Each handles everything that has waited for it, and the next
- * one starts when the cost of that has passed. So under overload timers fire late and packets are read late, and none
- * is lost.
+ * Runs processes in turn, like the threads of one machine. A process runs all its waiting steps, and the next process
+ * starts once the CPU time of those steps has elapsed. So under overload, timers fire late and packets are read late,
+ * but no packet is lost.
  */
 export class SharedCpu implements CpuBudget, Processor {
   cores: number;

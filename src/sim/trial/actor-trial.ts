@@ -75,11 +75,14 @@ function drawPlan(seed: number, random: Prng): Plan {
 /**
  * Durable actors that move money and set alarms under faults. Seeds 1, 5, 9 and so on have default options.
  *
- * Wallets pay shops while hosts and their database fail. The sum of money must not change, keys that a fault did not
- * touch must keep working, and no call that begins after a fault may fail more than 5 s after it. For a killed host
- * these 5 s count from the kill. If it was paused before, they count from when all see its death, and at the latest
- * from the end of its pause allowance. By then each host must be ready, too. No alarm may be lost, run early, change
- * the state twice, or be delayed by one that fails.
+ * Wallets pay shops while hosts and their database fail. The sum of money must not change, and keys that a fault did
+ * not touch must keep working. The cluster has 5 s to recover from a fault. After that, every host must be ready, and
+ * calls that began after the fault must no longer fail. No alarm may be lost, run early, change the state twice, or be
+ * delayed by an alarm that fails.
+ *
+ * For a killed host, the 5 s normally count from the kill. If the host was paused earlier, the others tolerate a longer
+ * silence from it (its pause allowance). The 5 s then count from when all have seen its death, or from the end of that
+ * allowance if that comes first.
  */
 export async function runActorTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const random = new Prng(seed ^ 0x61_63_74_6f);

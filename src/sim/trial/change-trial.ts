@@ -46,11 +46,14 @@ interface Change {
 /** Packets per member and update. */
 const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
 /**
- * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` covers the origin's own
- * gossip and the second relay, and `probes` the probes.
+ * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` allows for the gossip that
+ * the update's origin sends itself, and for the copy through a zone's second relay. `probes` allows for extra probes.
  */
 const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
-/** A majority poll asks up to 64 members, and each costs four packets. */
+/**
+ * The packets of a majority poll, in which an accuser checks that it can reach most members before it declares a death.
+ * It asks up to 64 members, at four packets each.
+ */
 const POLL_PACKETS = 256;
 /** Time limits until all members have an update, ms, not counting the time between zones. */
 const ARRIVAL_MS = { plain: 250, repaired: 1000 } as const;
@@ -68,7 +71,7 @@ const FIRST_BYSTANDER = 8;
 
 const PROBES: readonly unknown[] = [MESSAGE.ping, MESSAGE.indirectPing, MESSAGE.ack, MESSAGE.nack];
 
-/** True for a heartbeat or a message of a probe on which no update rides. */
+/** True for a heartbeat or a probe message that carries no piggybacked update. */
 const isBareProbe = (packet: Uint8Array): boolean =>
   PROBES.includes(packet[packet[0] === MESSAGE.hasCrc ? CRC_HEADER_BYTES : 0]);
 
@@ -260,8 +263,8 @@ class ChangeTrial {
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // Lost packets cause extra probes, which are not part of the change's cost and vary by more than that cost. So
-    // probes are counted, and have an allowance, only in runs without loss.
+    // Count probes only in runs without loss, and add their allowance only there. Lost packets cause extra probes that
+    // have nothing to do with the change, and their number varies by more than the change costs.
     const countsProbes = loss === 0 && !hasGap;
     const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
     const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);

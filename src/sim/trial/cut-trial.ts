@@ -28,9 +28,14 @@ export interface Cut {
   readonly hasDeath: boolean;
 }
 
-/** Limits until all running members see each other, ms: after a cut of up to a minute, and a longer one. */
+/**
+ * Time limits until all running members see each other again, ms. `short` applies after a cut of up to a minute, and
+ * `long` after a longer one.
+ */
 const HEAL_MS = { short: 5000, long: 15_000 } as const;
-/** Limit until all know of a real death after that, ms. With `lan` it is the longest suspicion. */
+/**
+ * The further time limit until all members know of a real death, ms. With `lan` it is the longest suspicion timeout.
+ */
 const DEATH_MS = { fast: 3000, lan: 90_000 } as const;
 /** Late effects of the cut would show within this time, ms. */
 const AFTERMATH_MS = { fast: 5000, lan: 30_000 } as const;

@@ -22,7 +22,7 @@ const PARTITIONS = {
   few: (from, to, last) => Math.max(from, to) === last && Math.min(from, to) > 1,
   /** One member reaches all, and only two reach it. */
   'few-one-way': (from, to, last) => to === last && from > 1,
-  /** A third of the members hears the others, which do not hear it. */
+  /** A third of the members can receive from the others, but cannot send to them. */
   'one-way': (from, to) => from % 3 === 2 && to % 3 !== 2,
 } satisfies Record<string, (from: number, to: number, last: number) => boolean>;
 

@@ -4,12 +4,14 @@ import { KIND } from '../../state/store/record-table.ts';
 import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 
-/** How many writes beyond the real ones a forged coverage claims. */
+/**
+ * By how many writes a forged claim exceeds the victim's real writes, when it says how far all members have seen them.
+ */
 const BEYOND = [1, 3, 20, 1000, 2 ** 40];
 
 /**
- * Makes the map of one member forge state about the writes of another: it claims that all have seen writes that do not
- * exist, or invents writes of the other member. The forgery is sent to the others in the usual way.
+ * Makes one member's map forge state about the writes of `victim`. It either claims that all members have seen writes
+ * that the victim never made, or invents a write in the victim's name. Normal replication then spreads the forgery.
  */
 export function injectLie(store: MapStore, victim: string, keys: readonly string[], prng: Prng): string | undefined {
   const pick = <T>(list: readonly T[]): T | undefined => list[prng.below(Math.max(1, list.length))];

@@ -46,9 +46,9 @@ function draw(prng: Prng): MapParameters {
       ownerTtlMs: pick([5000, 20_000, 60_000]),
       gossipFanout: pick([0, 2, 3]),
       strategy: pick(['checksumFirst', 'checksumFirst', 'checksumFirst', 'range', 'merkle']),
-      // A node may return with a write that nobody else has seen, and that is older than a deletion whose tombstone was
-      // collected. Unless the node meets one of the retention sites, which keep dormant tombstones, the deleted value
-      // comes back. That is a known limit of the method.
+      // A node may return with an old write that nobody else has seen, after the key was deleted and its tombstone
+      // collected. The deleted value then comes back, unless the node meets a retention site, which is one of the few
+      // nodes that keep a dormant copy of the tombstone. That is a known limit of the method.
       retentionSites: pick([4, NODES_MAX]),
       packetBytes: pick([512, 1200]),
     },
@@ -204,8 +204,8 @@ class MapTrial implements Playable {
         this.#open(victim);
         const snapshot = hasSnapshot ? this.#snapshots.get(victim) : undefined;
         if (snapshot) this.map(victim).restore(snapshot);
-        // Join through all others, as a node with seeds does. Two nodes that start at once must not find only
-        // each other.
+        // Join through all others, as a node with seeds does. With a single seed, two nodes that restart at once might
+        // find only each other.
         const others = simulation.up.filter(({ name }) => name !== victim).map(({ address }) => address);
         simulation.act(node.name, (engine, now) => engine.join(now, others));
       };

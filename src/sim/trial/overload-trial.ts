@@ -14,9 +14,9 @@ const IDLE_MS = 4000;
 /** The cluster must agree and be idle this soon after it has got its CPU back. */
 const RECOVERY_MS = 10_000;
 /**
- * The most packets per member and second at which a cluster counts as idle. They are four heartbeats, and a ping with
- * its ack in each period; these pings continue until the members have been undisturbed for a while. The rest allows for
- * pings to dead members.
+ * The most packets per member and second at which a cluster counts as idle. It allows for four heartbeats, for one ping
+ * and its ack per period, and for some pings to dead members. The periodic pings count because members reduce them only
+ * after a while without disturbance.
  */
 const IDLE_PACKETS_MAX = 8;
 

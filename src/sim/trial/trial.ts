@@ -158,8 +158,8 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // Wait until forged incarnations have spread. Members follow a raised incarnation by one bounded leap per exchange,
-    // and each leap is gossiped.
+    // Wait until the incarnations that refute forged updates have spread. A node that is far behind raises its copy by
+    // at most LEAP_MAX per exchange and gossips each step, so the cluster is not quiet before then.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);
@@ -182,10 +182,10 @@ class Trial implements Playable {
 }
 
 /**
- * Time limit until all nodes of a working network agree, ms. It is the sum of these times: health scores fall
- * again (each answered probe reduces them by one); nodes join the members that they miss; everybody has
- * probed every dead member; the longest suspicion ends; the update spreads; and two push/pulls repair what
- * gossip has missed.
+ * Time limit until all nodes of a working network agree, ms. It adds up the worst case of each step of the recovery.
+ * The Lifeguard health scores fall, by one per answered probe. Nodes reconnect to the members that they miss. Every
+ * node probes every dead member. The longest suspicion times out, and the update spreads. Finally, two push/pulls
+ * repair what gossip has missed.
  */
 function liveBoundMs(config: EngineConfig, n: number): number {
   const periodMs = config.probeIntervalMs;

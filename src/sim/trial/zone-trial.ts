@@ -108,7 +108,7 @@ class ZoneTrial implements Playable {
       }
     }
     simulation.joinAll();
-    // A zone must have heard of the others before it can be lost.
+    // Let the zones learn of each other first. A zone can be reported as unreachable only after it has been reached.
     simulation.run(5000);
     this.#safety();
     this.#heal();

@@ -6,7 +6,10 @@ import type { HostEvent, ProgramPort } from '../shards/hosts.ts';
  * it alone.
  */
 export const PAIRS = 8;
-/** The opening balance lasts through most runs. That matters because the calls of an empty wallet write nothing. */
+/**
+ * The opening balance of each account. It is large enough that wallets do not run empty in most runs, because calls to
+ * an empty wallet write nothing and so would not test the store.
+ */
 export const OPENING_CENTS = 200;
 
 export const walletKey = (pair: number): string => `wallet-${pair}`;

@@ -8,8 +8,8 @@ const KEYS = Array.from({ length: 24 }, (_, i) => `reminder-${i}`);
 /** The keys whose alarm handlers always fail. They run alongside the healthy keys. */
 const [THROWING_KEY, HANGING_KEY] = ['throwing', 'hanging'];
 /**
- * The upper bounds from which an alarm's delay is drawn, ms. The last is beyond the horizon that a host keeps in
- * memory.
+ * The upper bounds from which an alarm's delay is drawn, ms. The last one exceeds HORIZON_MS, so some alarms are at
+ * first only in the store, and not in their host's memory.
  */
 const DELAYS_MS = [1, 500, 500, 9000];
 

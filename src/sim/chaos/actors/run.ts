@@ -10,7 +10,9 @@ export const HEALING_MS = 5000;
 /** The load continues for this long after HEALING_MS, ms. */
 const HEALED_LOAD_MS = 1500;
 const POLL_MS = 100;
-/** A new host stalls after this time, when the others have just heard of it, ms. */
+/**
+ * The time from a new host's start until it stalls, ms. At that moment the other hosts have only just learned of it.
+ */
 const START_MS = 2;
 /** The key whose row the fault `lock` holds. */
 export const LOCKED_KEY = walletKey(0);
@@ -68,8 +70,8 @@ export class ActorRun {
     testbed.record({ type: 'over' });
     await Promise.all([
       ...[...hosts.names].map((name) => this.#checkReady(name)),
-      // After a database fault, record no 'settled': the shards' status cannot show an operation that still hangs on a
-      // connection.
+      // Do not record 'settled' after a database fault. An operation may still hang on a database connection and fail
+      // later, and the shards' status does not show that.
       hosts.settle().then(() => faults.some(isOfDatabase) || testbed.record({ type: 'settled' })),
       testbed.wait(HEALING_MS).then(() => testbed.record({ type: 'healed', at: testbed.wallMs })),
     ]);
@@ -124,8 +126,9 @@ export class ActorRun {
   }
 
   /**
-   * After a pause, the others tolerate the silence of a killed host for its pause allowance (protocol §24.7). So the
-   * fault lasts that long, unless all hosts see the death sooner.
+   * Waits until all hosts have noticed that a host was killed, but at most for its pause allowance. That allowance is
+   * the extra silence that members tolerate from a host that has paused before (protocol §24.7), so it counts as part
+   * of the fault.
    */
   async #whileExcused(name: string, pausedMs: number): Promise<void> {
     const testbed = this.#testbed;
@@ -138,8 +141,9 @@ export class ActorRun {
   }
 
   /**
-   * Returns the pairs that the faults may affect. Overlapping faults move shards to each other's victims, so they
-   * affect all pairs, and so does a start that stalls.
+   * Returns the wallet and shop pairs that the faults may affect. Overlapping faults affect all pairs, because one
+   * fault can move shards to the host that the other one strikes. A host that stalls during its start also affects all
+   * pairs.
    */
   async #touchedPairs([fault, ...more]: readonly ActorFault[]): Promise<number[]> {
     const pairs = await this.#testbed.call(this.hosts.oldest, 'placement');

@@ -20,8 +20,8 @@ export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge 
   /** The host that gained each shard last. */
   const owners = new Map<number, string>();
   /**
-   * The shards' contents before the current faults began, and whether these faults have caused a split or ended a
-   * process.
+   * `earlier` holds the shards' contents before the current faults began. `since` records whether these faults have
+   * split the cluster or ended a process.
    */
   let earlier = new Set<string>();
   let since = { isSplit: false, hasEnded: false };
