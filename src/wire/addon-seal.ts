@@ -5,9 +5,9 @@ import type { SealOptions } from './packet.ts';
 type UseSeal = (cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array) => void;
 
 /**
- * Returns a function that tells the addon's socket how datagrams are sealed, both immediately and whenever the primary
- * key changes. The addon gets the nonces, and so answers pings, only when datagrams are sealed in the same way in both
- * directions.
+ * Returns a function that tells the addon's socket how datagrams are sealed. That function calls `use` at once, and
+ * again whenever the keyring changes. The addon knows only one way of sealing, so it may answer pings only if outgoing
+ * datagrams are sealed like incoming ones. Otherwise it gets no nonce state, and leaves pings to the engine.
  */
 export function addonSeal(options: SealOptions): (use: UseSeal) => (() => void) | undefined {
   const { keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing } = options;

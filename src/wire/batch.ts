@@ -7,8 +7,9 @@
 /** Longest batch. It fits into one record of a link. */
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
- * Longest batch that fits into one datagram, leaving room for names, label and encryption. This limit applies to each
- * message, and to any batch that contains a message short enough for a datagram of its own.
+ * Longest batch that fits into one datagram, leaving room for names, label and encryption. A longer message is never
+ * batched. A batch must also stay within this limit if any of its messages is short enough to be sent as a datagram by
+ * itself.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */
@@ -50,7 +51,10 @@ export function entriesOf(batch: Uint8Array): Uint8Array[] {
   return entries;
 }
 
-/** Cuts a valid batch into batches of at most `bytesMax`, or of one message. They are views. */
+/**
+ * Splits a valid batch into batches of at most `bytesMax` bytes. A message that is longer than that gets a batch of its
+ * own. The results are views of `batch`.
+ */
 export function cutBatch(batch: Uint8Array, bytesMax: number): { data: Uint8Array; count: number }[] {
   const pieces = [];
   for (let start = 0; start < batch.length; ) {
@@ -63,8 +67,8 @@ export function cutBatch(batch: Uint8Array, bytesMax: number): { data: Uint8Arra
 }
 
 /**
- * The id of one message of a batch, for leaves and for members that get the message outside the batch: the batch's id,
- * with the index added to its first two characters.
+ * Derives the id of one message of a batch, by adding the message's index to the first two characters of the batch's
+ * id. Leaves need this id, and so do members that receive the message outside the batch.
  */
 export function entryIdOf(batchId: string, index: number): string {
   const sum = batchId.charCodeAt(0) + (batchId.charCodeAt(1) << 8) + index;

@@ -61,7 +61,7 @@ export const EXT = {
   fast: 16,
   /** The member has opened a replicated map. */
   state: 32,
-  /** Bits 6 and 7: the pause level, a measure of the length of its process's occasional pauses (protocol §24.7). */
+  /** Bits 6 and 7: the pause level, which says how long the member's process occasionally pauses (protocol §24.7). */
   pauseShift: 6,
   /**
    * Bits 8..31: a sequence number. The member increments it whenever it changes the flags, so that receivers can tell
@@ -83,23 +83,27 @@ export const LAYERS_KEY = 'Hl';
 export const START_KEY = 'Hb';
 export const START_BYTES = 6;
 /**
- * The bit among a member's layers that says: it announces its start time, reads sync messages of version 2, and reads
- * the sender's tag in packets of layers. Older members relay this bit, though not the start time itself.
+ * A capability bit in a member's layers field (LAYERS_KEY). The member announces its start time, reads sync messages of
+ * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets. Older members relay this bit, but drop the
+ * start time itself.
  */
 export const START_BIT = 0x8000;
 /**
- * The bit among a member's layers that says: it compares the digests in heartbeats, holds watch connections
+ * A capability bit in a member's layers field. The member compares the digests in heartbeats, holds watch connections
  * and confirms crashes (protocol §24.9, §24.10).
  */
 export const WATCH_BIT = 0x4000;
 /**
- * The bit among a member's layers that says: it passes on every kind of change as a slice leader, and compares
- * digests of states and of maps in heartbeats (protocol §24.4, §24.9). It needs no gossip.
+ * A capability bit in a member's layers field. As a slice leader, the member forwards every kind of change. It also
+ * compares the digests of member states and of maps in heartbeats (protocol §24.4, §24.9). So it needs no gossip.
  */
 export const REPAIR_BIT = 0x2000;
-/** The bit among a member's layers that says: it reads batches (wire/batch.ts), and accepts links of every kind. */
+/**
+ * A capability bit in a member's layers field. The member reads batches (wire/batch.ts), and accepts links of every
+ * kind.
+ */
 export const MESSAGING_BIT = 0x1000;
-/** The bit among a member's layers that says: it announces which maps it has open (protocol §25). */
+/** A capability bit in a member's layers field. The member announces which maps it has open (protocol §25). */
 export const MAPS_BIT = 0x0800;
 /** The id of the layer by which a member announces that it accepts links. */
 export const LINKS_LAYER = 8;
@@ -115,13 +119,16 @@ export const EVIDENCE = {
   /** The accuser reached a majority of the cluster while it did not reach the member. */
   confirmed: 32,
 } as const;
-/** Map key in the answer to a join during a join burst: a list of the joining members follows (protocol §24.5). */
+/**
+ * Map key in the answer to a join during a join burst. It says that the answer omits the other joining members, and
+ * that a list of them follows later (protocol §24.5).
+ */
 export const BATCH_KEY = 'Hc';
 
 /**
- * Why a datagram or body was dropped. `stats` counts them under these names. Append only. It also counts `notMember`: a
- * piece of a map on a stream from an address without a member. With keys, the name that the sender gives counts instead
- * of its address.
+ * Why a datagram or body was dropped. `stats` counts them under these names. Append only. `stats` has one more reason,
+ * `notMember`, for map data that arrives on a stream from a sender that is not a member. The sender is identified by
+ * its address or, with encryption, by the name that it gives.
  */
 export const REJECT = {
   none: 0,
@@ -155,9 +162,9 @@ export const META_BYTES_MAX = 512;
 
 /**
  * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a larger step
- * is forged, or refutes a forged one. If we believed any step, a single datagram could bring a member to the largest
- * incarnation, and then it could refute nothing any more. The limit still covers a member that has raised its
- * incarnation once per second for half a year.
+ * is either forged or the refutation of a forged update. Without a limit, a single datagram could raise a member to the
+ * largest incarnation, after which it could no longer refute anything. The limit still covers a member that has raised
+ * its incarnation once per second for half a year.
  */
 export const LEAP_MAX = 0x1000000;
 /**

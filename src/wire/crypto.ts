@@ -56,8 +56,8 @@ export function encryptedBytes(version: EncryptionVersion, plainBytes: number): 
 }
 
 /**
- * Counts up from 96 random bits of the operating system. Each caller gets its own random start, so engines,
- * threads and processes do not have to coordinate.
+ * Creates a nonce source that counts up from a random 96-bit start, which the operating system supplies. Each caller
+ * gets its own random start, so engines, threads and processes do not have to coordinate.
  *
  * Two sources collide only when their ranges overlap. For N sources that each use L numbers the chance is
  * about N^2 L / 2^96. With a random nonce per message it would be M^2 / 2^97 for all M messages of the

@@ -7,8 +7,8 @@
 export interface Digests {
   readonly members: number;
   /**
-   * The checksums of the state that layers share, by checksum id. When this is undefined, `members` is a digest of
-   * names.
+   * The checksums of the layers' replicated state, by checksum id. This is undefined in the short form, for members
+   * without REPAIR_BIT. `members` then covers only the members' names, and not their states.
    */
   readonly checksums: ReadonlyMap<number, number> | undefined;
 }

@@ -9,9 +9,9 @@ const BATCH = bytesOf(BATCH_KEY);
 const OWN: readonly Uint8Array[] = [EXT, LAYERS, BATCH];
 
 /**
- * Field names of every body in declaration order (protocol §4.2), which is the order of the list form (§3.2).
- * hearsay's own fields come last. They cannot occur in the list form, because there readers
- * skip additional elements.
+ * Field names of every body in declaration order (protocol §4.2), which is the order of the list form (§3.2). hearsay's
+ * own fields come last. They exist only in the map form, because readers of the list form skip all elements after
+ * memberlist's fields.
  */
 export const FIELDS = {
   ping: keys('SeqNo', 'Node', 'SourceAddr', 'SourcePort', 'SourceNode', EXT),

@@ -15,8 +15,9 @@ import type { Keyring } from './keyring.ts';
  * Numbers are big-endian. The acceptor closes the stream unless the hello's `from` is a live
  * member and `to` is its own name. Each side begins with an empty record, at sequence 0.
  *
- * Encrypted data is an AES-GCM envelope of version 1. Data has at most 256 KiB. A side may send 2 MiB of data, plus the
- * credit that it has received. One that has sent nothing for 2 s sends an empty record.
+ * Encrypted data is an AES-GCM envelope of version 1. Data has at most 256 KiB. For flow control, a side may send 2 MiB
+ * of data plus the credit that it has received. A side that has sent nothing for 2 s sends an empty record as a
+ * keepalive.
  */
 
 /** What a link carries. All kinds but the first are opened only to members that announce MESSAGING_BIT. */
@@ -26,8 +27,9 @@ export const LINK = {
   /** Messages of layers, which the engines handle. */
   layers: 2,
   /**
-   * Requests of the programs. If a side encrypts, the data of its first record is a session key, under which it sends
-   * all further records. Those begin at sequence 0 again. So a thread needs no keyring to run such a link.
+   * Requests of the programs. A side that encrypts sends a session key in its first record. It encrypts all further
+   * records with that key, and restarts their sequence at 0. So the thread that takes over such a link needs no
+   * keyring.
    */
   requests: 3,
 } as const;
@@ -71,7 +73,7 @@ export interface LinkKeys {
   readonly nonces: NonceSource;
 }
 
-/** The key for one direction of a link of requests; empty when this side does not encrypt. */
+/** Derives the session key for one direction of a LINK.requests link. It is empty when this side does not encrypt. */
 export function sessionKeyOf(
   { keyring, verifyOutgoing }: LinkKeys,
   senderNonce: Uint8Array,
@@ -108,8 +110,9 @@ export function parseHello(message: Uint8Array): LinkHello | undefined {
 }
 
 /**
- * Writes the records of one direction. Each is authenticated together with its header and with the nonces of
- * both sides, the sender's first. So it is valid at only one position of one direction of one link.
+ * Writes the records of one direction. An encrypted record is authenticated together with its header and the nonces of
+ * both sides, the sender's first. So it cannot be replayed at another position, in the other direction, or on another
+ * link.
  */
 export class RecordWriter {
   readonly #keys: LinkKeys;

@@ -1,15 +1,18 @@
 import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
 
 /**
- * A message of the layer `maps` that begins with 0 is a note, and this is its second byte. Older versions drop those
- * that they do not know.
+ * The types of notes. A note is a message of the layer `maps` whose first byte is 0, and its second byte is the type.
+ * Older versions drop notes of unknown types.
  */
 export const NOTE = {
   /** From our engine: the sender uses the first version of the map protocol, which does not have this layer. */
   noLayer: 0,
-  /** The asker's monotonic clock | the time that it uses, in ms as varints. */
+  /** Asks for a member's time. Two varints in ms: the asker's monotonic clock | the wall time that its maps use. */
   clockRequest: 1,
-  /** The asker's monotonic clock, echoed | the machine's clock | the time in use | for how long it has been in use. */
+  /**
+   * Answers a clockRequest. Four varints in ms: the asker's monotonic clock, echoed | the machine's wall clock | the
+   * possibly corrected wall time that the maps use | how long they have used that time base.
+   */
   clockAnswer: 2,
   /** A whole message about a map follows. */
   map: 3,

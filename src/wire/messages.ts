@@ -92,7 +92,7 @@ export interface PushPullHeader {
   readonly nodes: number;
   readonly userStateLength: number;
   readonly join: boolean;
-  /** Number of members that are left out, because a list of all who join at this time follows. */
+  /** The number of members that this list omits because they belong to a join burst. They follow in a separate list. */
   readonly batch?: number;
 }
 
@@ -234,8 +234,8 @@ export interface AliveParts {
 }
 
 /**
- * Encodes a received alive message again, to pass it on. It works like encodeAlive(), but creates no view of each part,
- * because a node passes on thousands of them when many members join.
+ * Encodes a received alive message again, to pass it on. Unlike encodeAlive(), it takes offsets and so needs no
+ * subarray for each field. That matters because a node relays thousands of these messages when many members join.
  */
 export function encodeAliveAgain(
   out: Uint8Array,
@@ -302,9 +302,9 @@ export function encodeNodeState(out: Uint8Array, at: number, node: NodeState): n
 }
 
 /**
- * Type byte and header of a user message on a stream (§7.7); `length` bytes follow. `from` is the sender's
- * name under hearsay's key "Node", which memberlist ignores. It is needed because the port of a stream does
- * not identify the sender. With another `type` this is the message of a layer, whose first byte is the
+ * Encodes the type byte and header of a user message on a stream (§7.7); `length` bytes follow. `from` is the sender's
+ * name, which is needed because the port of a stream does not identify the sender. It is written under the key "Node",
+ * which memberlist ignores. With another `type` this is the header of a layer's message, whose first byte is the
  * layer's id.
  */
 export function encodeUserHeader(

@@ -85,7 +85,10 @@ export class PacketSeal {
     return this.#labelHeader.length + (this.#key() ? encryptionOverheadBytes(this.#version) : 0);
   }
 
-  /** The overhead of gossip packets. They reserve space for encryption whenever there is a key (§14.1). */
+  /**
+   * Like overheadBytes, for gossip packets. These reserve space for encryption whenever the keyring has a key, even if
+   * outgoing packets are not encrypted (§14.1).
+   */
   get gossipOverheadBytes(): number {
     const keyring = this.#options.keyring;
     return this.#labelHeader.length + (keyring && keyring.size > 0 ? encryptionOverheadBytes(this.#version) : 0);
@@ -118,8 +121,9 @@ export class PacketSeal {
   }
 
   /**
-   * Wraps a message (or compound) for sending, with a CRC when `crc` is set (receivers with protocol max 5). Returns
-   * `message` itself when no wrapping applies, else bytes that are never overwritten.
+   * Wraps a message or compound for sending. `crc` adds a checksum; set it for receivers whose highest protocol version
+   * is at least 5. Returns `message` itself when no wrapping applies. Otherwise the returned bytes are never
+   * overwritten, so the caller may keep them.
    */
   seal(message: Uint8Array, crc: boolean): Uint8Array {
     const key = this.#key();

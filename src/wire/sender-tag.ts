@@ -1,9 +1,10 @@
 import { HASH_START, mixBits } from '../util/hash.ts';
 
 /**
- * A packet of a layer names its sender, because NAT and routing change source addresses. The name itself may
- * have 512 bytes, so the packet ends with two little-endian u32 that are derived from it: its position on the
- * ring, and nameCheck(). TAGGED in the layer's id byte says that they are there.
+ * The size of the sender tag. A layer's packet must identify its sender, because NAT and routing change source
+ * addresses. A name may have 512 bytes, so the packet instead ends with two hashes of the name, as little-endian u32:
+ * the sender's position on the ring, and nameCheck(). The bit TAGGED in the layer's id byte says that the tag is
+ * present.
  */
 export const SENDER_TAG_BYTES = 8;
 export const TAGGED = 0x40;

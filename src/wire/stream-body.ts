@@ -175,7 +175,7 @@ export class BodyScan {
 
 /** The parts of a push/pull, as offsets into the message. */
 export interface PushPullHead {
-  /** Number of members that are left out, because a list of all who join at this time follows. */
+  /** The number of members that this list omits because they belong to a join burst. They follow in a separate list. */
   readonly batch: number;
   readonly join: boolean;
   readonly nodes: number;

@@ -38,10 +38,7 @@ export interface PackJob {
 }
 export type StreamJob = OpenJob | PackJob;
 
-/**
- * The result of `open`: the message, or the reason why there is none and whether the other side gets an
- * answer.
- */
+/** The result of `open`: either the message or an error. `answered` says whether the error is reported to the peer. */
 export type OpenOutcome =
   | { readonly message: Uint8Array }
   | { readonly code: number; readonly text: string; readonly answered: boolean };
@@ -59,13 +56,13 @@ export function codersOf(codec: Required<Coders>): Coders {
 }
 
 /**
- * From this many bytes on, a message is large: opening or packing it takes about a millisecond with C++ and
- * two or three without. A turn should not be longer.
+ * The size from which a message counts as large, bytes. Opening or packing that much takes about a millisecond with the
+ * addon, and two or three without it. A turn of the engine should not take longer.
  */
 export const LARGE_BYTES = 128 * 1024;
 /**
- * A compress message that is larger than this share of a size limit almost certainly exceeds the limit once
- * decompressed, so decompression is not attempted.
+ * openIfSmall() does not try to decompress data that is longer than this share of its `bytesMax`, because the result
+ * would almost certainly exceed that limit.
  */
 const LZW_SHARE = 1 / 4;
 /** The initial output capacity per compressed byte. LZW makes lists of members about eight times shorter. */

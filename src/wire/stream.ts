@@ -31,11 +31,14 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
 const FRAME_HEADER_BYTES = 5;
 /** Extra capacity for the bytes that may follow the end of a message in its last chunk. */
 const CHUNK_BYTES = 128 * 1024;
-/** Capacity that is allocated but not yet written counts as held memory at 1 / UNWRITTEN_SHARE of its size. */
+/** heldBytes counts at least 1 / UNWRITTEN_SHARE of a buffer's capacity, however little of it has been written. */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 
-/** Wraps messages for a stream. It also makes the readers, because they have to wrap their error answers. */
+/**
+ * Wraps messages for a stream. It also creates the StreamReaders, because a reader needs this object to wrap the error
+ * messages that it sends back.
+ */
 export class StreamSeal {
   readonly options: SealOptions;
   readonly #labelHeader: Uint8Array;

@@ -15,9 +15,10 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  *   wants       count varint | name half u32 x count
  *   user state  length varint | bytes
  *
- * The other parts are flags. Integers are little-endian but for the length. An item is 64 bits: the upper half of
- * SipHash-2-4(key, name), and a state half that also covers profile, incarnation, status, capability flags and salt. Dead
- * and left rows are not items. Step 2 carries the acceptor's key.
+ * The other parts are flags without bytes. Integers are little-endian, except for the length. Each member that is alive
+ * or suspect is represented by a 64-bit item with two halves. The name half is the upper half of SipHash-2-4(key,
+ * name). The state half is a hash that also covers profile, incarnation, status, capability flags and salt. Step 2
+ * carries the acceptor's key.
  */
 
 /**
@@ -36,14 +37,18 @@ export const SYNC_PART = {
   /** A sketch of the sender's table. */
   sketch: 1,
   /**
-   * The lowest byte of each range sum of the sender's table. The receiver estimates from it how much differs.
+   * The sender's items are divided into ranges by name half and summed per range. This part has the lowest byte of each
+   * sum, from which the receiver estimates how much the two tables differ.
    */
   ranges: 2,
   /** Blocks of rows that the receiver may lack. */
   rows: 4,
   /** Name halves of items that the sender lacks. */
   wants: 8,
-  /** A flag without bytes: the message has all rows of the sender, which wants every row that it does not have. */
+  /**
+   * A flag without bytes. The message contains all of the sender's rows, and the sender asks for every row that it
+   * lacks.
+   */
   wantsAll: 16,
   /** The state that the application adds (localState). */
   userState: 32,
