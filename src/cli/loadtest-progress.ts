@@ -2,7 +2,10 @@ import type { Progress } from '../loadtest/run.ts';
 import { DECLARATIONS_MS } from '../loadtest/scenarios.ts';
 import { many, seconds, type Terminal } from './output/terminal.ts';
 
-/** Time between two progress lines in a file or a pipe, and the window of the rate of dead declarations, ms. */
+/**
+ * The interval between progress lines when the output is a file or a pipe, ms. The rate of dead declarations is
+ * measured over the same interval.
+ */
 const INTERVAL_MS = 5000;
 
 type Output = Pick<Terminal, 'bar' | 'color' | 'isLive' | 'line' | 'live'>;
@@ -45,7 +48,10 @@ export class LoadTestProgress {
     this.#warn(`after ${seconds(ms)} a live node has been declared dead, so this run will exit with 1`);
   }
 
-  /** Before the first declaration the detector's timers are still running, so the rate says nothing. */
+  /**
+   * Warns when dead declarations arrive too slowly to meet the time limit. It ignores intervals that began before the
+   * first declaration, because the failure detector was then still waiting for its timeouts.
+   */
   #checkRate(before: Progress, now: Progress): void {
     const missing = now.verdictsExpected - now.verdicts;
     const perMs = (now.verdicts - before.verdicts) / (now.ms - before.ms);

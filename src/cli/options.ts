@@ -29,8 +29,8 @@ export function ratio(max: number): (text: string) => number {
 }
 
 /**
- * A parser for commander: a file to write, or "-". It refuses files that cannot be written before the run,
- * not after it.
+ * A parser for commander: a file to write, or "-". It checks that the file is writable, so that a wrong path fails
+ * before a long run instead of after it.
  */
 export function outputFile(path: string): string {
   if (path === '-') return path;

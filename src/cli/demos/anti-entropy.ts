@@ -31,8 +31,8 @@ const MAP = 'services';
 const MAP_OPTIONS = { antiEntropyIntervalMs: 2000, certificateIntervalMs: 4000 } as const;
 const STRATEGIES: readonly StrategyName[] = ['checksumFirst', 'range', 'merkle', 'scuttlebutt', 'peelBack'];
 /**
- * The data on which the strategies are compared: the number of records that both sides have, and the number for which
- * one side has a newer version.
+ * The data set for comparing the strategies. Both sides have `records` records, and one side has a newer version of
+ * `differences` of them.
  */
 const COMPARED = { records: 5000, differences: 50 } as const;
 

@@ -80,7 +80,8 @@ export async function join(
     const share = pairs / (size * size);
     return `  ${dim(padLeft(seconds(elapsed()), 9))}  ${terminal.bar(share, 24)} ${padLeft(percent(share, 1), 6)} of pairs acquainted, ${complete}/${size} know all`;
   };
-  // Without a terminal, print one line when each of these shares of nodes knows all members.
+  // Print a permanent line when 1 %, 50 % and 90 % of the nodes know all members. Without a terminal, these lines are
+  // the only sign of progress.
   const milestones = [0.01, 0.5, 0.9].map((share) => Math.ceil(share * size));
   const tick = (): void => {
     terminal.live(view());
@@ -178,7 +179,7 @@ export async function rumor(show: Show, measured: Measured): Promise<void> {
     terminal.line(`  ${missed} never heard it; theory expects ${theory.missed().toFixed(1)} at this loss`);
 }
 
-/** One member sends one message to all over a tree, which each member works out from its list of members. */
+/** One member broadcasts a message over a tree. Each member derives the tree from its own member list. */
 export async function broadcast(show: Show, measured: Measured): Promise<void> {
   const { fleet, terminal, random } = show;
   const { green } = terminal.color;
@@ -319,7 +320,8 @@ function marked(terminal: Terminal, ratio: number, predicted: number): string {
 }
 
 /**
- * How many members may miss a rumor when theory expects this many: the mean plus four standard deviations.
+ * Returns how many members may miss a rumor before the demonstration fails: the `expected` number from theory, plus
+ * four standard deviations.
  */
 function bearable(expected: number): number {
   return Math.floor(expected + 4 * Math.sqrt(expected) + 0.01);

@@ -36,9 +36,9 @@ interface GossipOptions {
 }
 
 /**
- * How often two members compare everything. This is more often than in memberlist's profiles (30 s), so that the few
- * updates that gossip misses arrive during the demonstration. But the work grows with the square of the members, so it
- * must not dominate.
+ * The push/pull interval, ms. It is shorter than the 30 s of memberlist's profiles, so that the few updates that gossip
+ * misses still arrive during the demonstration. It grows with the cluster, because the total cost of push/pull is
+ * quadratic in the number of members and would otherwise dominate.
  */
 function pushPullIntervalMs(members: number): number {
   return Math.max(2500, 12 * members);
@@ -109,8 +109,8 @@ export async function runGossip(options: GossipOptions): Promise<number> {
     await fleet.probeAddresses();
     await join(show, measured, options);
     await waitUntilQuiet(show);
-    // Starting always takes much processor time. What matters is whether the measured parts ran without
-    // delay.
+    // Discard the event loop delays of the startup, which always needs much CPU time. Only delays during the measured
+    // parts matter.
     delay.reset();
     await rumor(show, measured);
     await broadcast(show, measured);

@@ -13,11 +13,14 @@ interface MembershipOptions {
   readonly quiet?: boolean;
 }
 
-/** How often failed members are tried again, ms. So the divided cluster becomes one again within seconds. */
+/**
+ * The interval between attempts to reconnect to failed members, ms. It is short, so that the partitioned cluster merges
+ * again within seconds.
+ */
 const REJOIN_INTERVAL_MS = 1000;
 /**
- * In a cluster of eight, memberlist sends each update only 4 times per member, and sometimes one member misses it.
- * Comparing everything this often, instead of every 30 s, keeps the demonstration short.
+ * In a cluster of eight, memberlist sends each update only 4 times per member, and sometimes one member misses it. A
+ * push/pull at this interval (ms), instead of every 30 s, repairs that soon and keeps the demonstration short.
  */
 const PUSH_PULL_INTERVAL_MS = 2000;
 

@@ -62,8 +62,8 @@ export class Theory {
   }
 
   /**
-   * Expected time until the last member knows it, ms: the sum of the waits for the next one, (n-1) / (beta i
-   * (n-i)) each.
+   * Expected time until the last member knows the rumor, ms. While i members know it, the mean wait for the next one is
+   * (n-1) / (beta i (n-i)). The result is the sum of these waits.
    */
   allMs(): number {
     return (2 * (Math.log(Math.max(1, this.n - 1)) + EULER)) / this.beta;
@@ -75,17 +75,18 @@ export class Theory {
   }
 
   /**
-   * Expected number of members that gossip alone misses: each of the n × limit packets reaches a certain member with
-   * probability 1/n.
+   * Expected number of members that gossip alone misses. In all, n × transmitLimit packets carry the rumor, and each
+   * reaches a given member with probability 1/n.
    */
   missed(): number {
     return (this.n - 1) * Math.exp(-this.transmitLimit * (1 - this.#loss));
   }
 
   /**
-   * Time until all members know each other when all start at once, ms. Each of n updates needs ln n + 0.58
-   * transmissions per member until the last one has it (coupon collector). A member sends `fanout` packets with many
-   * updates per interval. The fast profile announces each join at once, so only the last one is still on its way.
+   * Time until all members know each other when all start at once, ms. There are n updates, and every member must send
+   * each of them ln n + 0.58 times before all members have it (the coupon collector's problem). In each interval a
+   * member sends `fanout` packets, each with many updates. The fast profile announces every join at once, so there only
+   * the time for the last join counts.
    */
   joinMs(nameBytes: number): number {
     if (this.#isFast) return this.membershipMs();
@@ -104,8 +105,8 @@ export class Theory {
    * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next heartbeat,
    * on average half an interval after the crash, and then probes. With other profiles, in each period n - 1 members
    * each probe one of n - 1 members. So the crashed one is probed after one period on average, and a probe needs a
-   * period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait is
-   * exponential: in a third of all runs it is more than a period longer.
+   * period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait for the
+   * first probe is exponentially distributed, so in a third of all runs it exceeds one period.
    */
   firstSuspicionMs(): number {
     const { ringIntervalMs, ringTimeoutMs } = this.#pace;

@@ -67,8 +67,8 @@ export function addSettings(command: Command): void {
     const option = new Option(`${long} ${flag}`.trim(), without === undefined ? help : `${help} (default: ${without})`);
     if (kind.merge) option.argParser(repeated);
     option.attributeName = () => name;
-    // This is only for the help and for shells. The settings are checked later, all together, wherever they
-    // come from.
+    // The choices are set only for the help text and for shell completion. Values are validated later, together with
+    // the settings from files and the environment.
     if (kind.choices) option.argChoices = kind.choices as string[];
     command.addOption(option.helpGroup(`${GROUPS[group]}:`));
   }

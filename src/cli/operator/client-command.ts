@@ -41,8 +41,8 @@ export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<Agent
 }
 
 /**
- * Warns about unknown `HEARSAY_*` variables. That needs the table of settings, which loads the library, so it is
- * imported only when there is such a variable to look up.
+ * Warns about unknown `HEARSAY_*` variables. The check needs the table of settings, and importing that table loads the
+ * whole library. So the import happens only when there is a variable to look up.
  */
 async function warnOfVariables(): Promise<void> {
   if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name) && !COMMAND_VARIABLES.includes(name))) return;

@@ -4,7 +4,7 @@ import { findAgents } from '../../agent/system/places.ts';
 import { printable } from '../../util/printable.ts';
 import { connect } from './client-command.ts';
 
-/** At most this many names of members are offered. With more, type another letter. */
+/** Maximum number of member names that are offered as completions. */
 const MEMBERS_MAX = 200;
 /** A completion of a word, and its meaning. */
 type Candidate = readonly [word: string, meaning?: string];
@@ -65,8 +65,8 @@ export async function printCandidates(program: Command, words: readonly string[]
   // The shell passes the word as it was typed, with its backslashes.
   const typed = (words.at(-1) ?? '').replace(/\\(.?)/g, '$1');
   const all = await candidates(program, words.slice(0, -1), typed);
-  // Skip names with control characters: a tab or line end would split a name into two candidates, and others cannot be
-  // typed.
+  // Skip names with control characters: a tab or newline would split a name in the output, and the other control
+  // characters cannot be typed.
   const found = all.filter(([word]) => word.startsWith(typed) && printable(word) === word);
   process.stdout.write(found.map(([word, meaning = '']) => `${word}\t${meaning}\n`).join(''));
 }

@@ -25,7 +25,8 @@ export function infoCommand(): Command {
     .action(async (flags: InfoFlags) => {
       const agent = await connect(flags);
       const { Stats, DebugConfig } = await agent.json<Self>('GET', '/v1/agent/self');
-      // With --consul-compat there are also some fields of Consul.
+      // Keep only our own settings, which have a source. With --consul-compat the answer also has some of Consul's
+      // fields.
       const settings = Object.fromEntries(Object.entries(DebugConfig).filter(([, { from }]) => from !== undefined));
       if (flags.format === 'json') printJson(flags.settings ? settings : Stats);
       else if (flags.settings) process.stdout.write(settingRows(settings));

@@ -122,7 +122,10 @@ async function showMembers(flags: MembersFlags): Promise<void> {
   }
 }
 
-/** Describes the lost zones. Their members keep their last status, so the list alone would mislead. */
+/**
+ * Returns a line for each zone that is unreachable. The members of such a zone keep their last known status, so the
+ * member list alone would mislead.
+ */
 async function lostText(agent: AgentClient): Promise<string> {
   const zones = await agent.json<readonly ZoneInfo[]>('GET', '/v1/hearsay/zones');
   return zones

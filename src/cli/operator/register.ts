@@ -65,7 +65,7 @@ hearsay register --file service.json`,
     });
 }
 
-/** What is sent to the agent, and what people call it. */
+/** A service definition: the body that is sent to the agent, and the service's name and id for messages. */
 interface Definition {
   readonly service: unknown;
   readonly name: string;

@@ -8,7 +8,10 @@ import { alignedRows } from '../output/table.ts';
 import { many, Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
-/** Maximum number of failing instances whose members are asked for the reason. */
+/**
+ * Only the first this many instances of a service are shown with the reason for their status, because each reason is
+ * fetched from the instance's member.
+ */
 const REASONS_MAX = 20;
 
 export function servicesCommand(): Command {

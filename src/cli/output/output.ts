@@ -30,7 +30,10 @@ export function printJsonText(json: string): void {
   process.stdout.write(`${json.replace(/[^\n -~]/g, (char) => (printable(char) === char ? char : escaped(char)))}\n`);
 }
 
-/** A stored value. Its bytes go unchanged into a file or pipe, except that one line of text gets a newline. */
+/**
+ * Prints a stored value. A file or pipe gets the bytes unchanged, except that a newline is appended to a single line of
+ * text.
+ */
 export function printValue(value: Buffer, isRaw: boolean): void {
   const text = value.toString();
   const isLine = isUtf8(value) && value.length > 0 && printable(text) === text;

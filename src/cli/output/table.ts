@@ -1,8 +1,8 @@
 import { printable } from '../../util/printable.ts';
 
 /**
- * Rows with aligned columns as one text, so that even ten thousand rows appear at once. `paint` colours a
- * cell after its width was measured.
+ * Formats rows with aligned columns. It returns a single string, so that even ten thousand rows are printed in one
+ * write. `paint` colours a cell after its width was measured.
  */
 export function alignedRows(
   rows: readonly (readonly string[])[],
