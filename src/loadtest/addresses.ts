@@ -3,8 +3,8 @@ import { stringLength, stringOffset } from '../protocol/table/interned.ts';
 import type { Address } from '../util/address.ts';
 
 /**
- * Node i has the address 127.(64 + upper bits).x.y and the port of its thread. On Linux all of 127.0.0.0/8 is this
- * machine; loopback.ts serves other systems.
+ * Node i has the IP address 127.64.0.1 + i, and the port of its thread. On Linux all of 127.0.0.0/8 is loopback. For
+ * other systems, see loopback.ts.
  */
 const FIRST = 64;
 /** The address of node 0 as a number. */

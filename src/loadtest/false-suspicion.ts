@@ -3,7 +3,7 @@ import { bytesOf } from '../util/bytes.ts';
 import { encodeSuspect } from '../wire/messages.ts';
 import { nameOf } from './addresses.ts';
 
-/** Injects into an engine a false suspicion from the first node, which this engine then has to refute to all others. */
+/** Makes an engine believe that node 0 suspects it. The engine then has to spread a refutation to all other nodes. */
 export function suspectFalsely(engine: GossipEngine, nowMs: number): void {
   const accuser = engine.member(nameOf(0));
   if (accuser === undefined) return;

@@ -4,7 +4,10 @@ import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import type { NodeView } from './view.ts';
 
-/** Later than any time in a load test. V8 stores an integer of this size inline, but would box Infinity. */
+/**
+ * A time later than any in a load test. It replaces Infinity, which V8 would box, whereas an integer of this size is
+ * stored inline.
+ */
 export const NEVER_MS = 2 ** 31 - 1;
 
 /** One node of a load test. */

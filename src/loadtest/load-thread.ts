@@ -71,8 +71,8 @@ export class LoadThread {
   #dropsBefore = 0;
   #sentBefore = 0;
   /**
-   * The number of packets that the sockets have passed on, and the number that they had received when timers were last
-   * handled.
+   * `#received` counts the packets that the sockets have delivered to #receive(). `#receivedBefore` is the number of
+   * received packets at the last call of #fireTimers().
    */
   #received = 0;
   #receivedBefore = 0;
@@ -183,8 +183,8 @@ export class LoadThread {
       layers: [{ kind: broadcast }, ...(meta ? [{ kind: zoneLayer }] : [])],
       ...(meta && { meta }),
       sharesProcess: true,
-      // Give all nodes the same key for hashing. Members agree on one key only after some exchanges, and until then the
-      // nodes would overwrite each other's cached hashes in their shared store of names.
+      // Give all nodes the same key for hashing. Otherwise they would agree on one only after some exchanges. Until
+      // then they would overwrite each other's cached hashes, because they share one store of names.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
       heartbeats: this.#heartbeats.keeper(index),
       keyring: this.#keyring,
@@ -427,8 +427,9 @@ export class LoadThread {
         if (!this.#sockets.shared) this.#sockets.of(index).flush();
       },
       connect: (index, to, timeoutMs, done) => {
-        // The system of a killed node would refuse connections, but the thread's listener would accept them. So refuse
-        // here, and apply faults here too: after address translation, the receiver cannot tell a stream's sender.
+        // Refuse connections to a killed node here, as its operating system would. The thread's shared listener would
+        // accept them. Network faults are also applied here, on the sending side, because after address translation the
+        // receiver cannot tell who opened a stream.
         const target = indexOf(to.ip);
         if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
           setImmediate(done, new Error('connection refused'));
@@ -472,8 +473,8 @@ export class LoadThread {
   }
 
   /**
-   * Handles timers that are due, every few ms. Thousands of nodes have dozens of timers in this time. When
-   * there are more, packets that arrive in the meantime are handled in between.
+   * Fires the timers that are due. It runs every few ms, in which thousands of nodes accumulate dozens of timers. If
+   * more are due than one call handles, it yields to the event loop, so that arriving packets are read in between.
    */
   #wake(): void {
     if (this.#stopped) return;
@@ -484,7 +485,7 @@ export class LoadThread {
     this.#turn();
   }
 
-  /** Returns true when there are more. */
+  /** Returns true when more timers may be due. */
   #fireTimers(now: number): boolean {
     const received = this.#sockets.shared?.stats.packetsReceived ?? this.#received;
     const isDrained = received - this.#receivedBefore < PASS_PACKETS && !this.#sockets.shared?.hasUndelivered;
@@ -508,8 +509,8 @@ export class LoadThread {
   }
 
   /**
-   * Looks for failed members as a Cluster does (src/driver/rejoiner.ts), but without a timer per node. Each
-   * node gets its turn about once per interval.
+   * Tries to reconnect to failed members, as a Cluster does (src/driver/rejoiner.ts). Instead of a timer per node, each
+   * call picks nodes at random, so that each node tries about once per rejoin interval.
    */
   #rejoin(): void {
     const now = this.#now();
@@ -537,7 +538,7 @@ const NONCES = systemNonces();
 /** Space for a heartbeat between nodes with the longest names, encrypted. */
 const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
-/** How often to choose nodes that try failed members again, ms. */
+/** How often #rejoin() picks the nodes that try to reconnect to failed members, ms. */
 const REJOIN_LOOK_MS = 500;
 /** Time limit for merging all nodes, ms. */
 const MERGE_MS_MAX = 30_000;

@@ -1,15 +1,12 @@
-/**
- * After this much time of long-running work, control returns to the event loop so that packets and timers are handled,
- * ms.
- */
+/** The longest time that this work may run before it yields to the event loop for packets and timers, ms. */
 const PASS_MS = 8;
 /** A node may continue for this long before others get their turn, ms. */
 export const SLICE_MS = 50;
 
 /**
- * Runs the work that nodes do in several turns, such as merging a list of members. A node keeps the thread
- * for a time slice, as a process would. If hundreds of nodes took one turn each, none would find its table in
- * the processor's cache, and packets would wait for all of them.
+ * Runs the work that nodes do in several turns, such as merging a list of members. A node keeps the thread for a time
+ * slice, as a process would. If hundreds of nodes took single turns in rotation, each would find its table evicted from
+ * the CPU cache, and packets would have to wait for the whole round.
  */
 export class LongWork {
   readonly #now: () => number;

@@ -26,8 +26,8 @@ export interface LoadTestReport {
   readonly refutedMs?: number | undefined;
   readonly killed: number;
   /**
-   * Times since the kill, ms: until each killed node was first declared dead, and until each live observer declared
-   * each killed node dead.
+   * Detection times, in ms since the kill. `first` has one sample per killed node: its first dead declaration. `every`
+   * has one sample for each pair of a live observer and a killed node.
    */
   readonly first: Quantiles | undefined;
   readonly every: Quantiles | undefined;
@@ -80,7 +80,10 @@ export interface BroadcastReport {
   readonly counted: number;
   /** The number of packets that carried the message, per delivery. */
   readonly copies: number;
-  /** Ms from the sending to each delivery, and until the sender knew who had the message. */
+  /**
+   * Times since a broadcast was sent, ms. `arrivals` is the time until each delivery, and `known` the time until the
+   * sender got the delivery report.
+   */
   readonly arrivals: Quantiles | undefined;
   readonly known: Quantiles | undefined;
 }

@@ -66,16 +66,16 @@ const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
- * Maximum number of concurrent joins per thread. Each join waits for the turns of its own node, and most also wait for
- * the one node through which all join.
+ * Maximum number of concurrent joins per thread. More would only queue up: each join needs turns of its own node, and
+ * most also wait for the single seed node.
  */
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal kills spare nodes REHEARSAL_KILLS times, each time one spare per NODES_PER_SPARE other nodes. A cluster
- * with fewer nodes than that has no spares, because failed members count against the majority that confirms the next
- * death.
+ * The rehearsal (see #rehearse()) kills spare nodes in REHEARSAL_KILLS rounds. Each round kills one spare per
+ * NODES_PER_SPARE regular nodes. A smaller cluster gets no spares, because dead spares would make it harder to reach
+ * the majority that confirms the next death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -277,7 +277,8 @@ class LoadFleet implements Stage {
       await this.joinAll(JOIN_MS);
     } else {
       this.#phase = 'preloading members';
-      // This shows the phase, which may be long. The trace begins after it.
+      // Report progress now, so that the user sees this phase, which may be long. Then drop that sample, because the
+      // trace begins after the preload.
       await this.#observe();
       this.#trace.length = 0;
       const fromMs = performance.now();
@@ -292,9 +293,9 @@ class LoadFleet implements Stage {
   }
 
   /**
-   * Warms up by running the measured failure with a few nodes first. V8 compiles the code for a failure at the first
-   * failure. Here a few processes would do this for thousands of nodes at the same moment, which would distort the
-   * result.
+   * Warms up the JIT compiler by running the measured failure with a few nodes first. V8 compiles the code that handles
+   * a failure only when it first runs. Here thousands of nodes share a few threads, so all of them would wait for that
+   * compilation, which would distort the result.
    */
   async #rehearse(): Promise<void> {
     this.#phase = 'rehearsing';
@@ -321,7 +322,7 @@ class LoadFleet implements Stage {
    */
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => samples.every(({ recentLateMs }) => recentLateMs <= LATE_MS_MAX));
-    // Reset only once: it visits every node, which itself makes the timers late.
+    // Reset the counters only after the wait. A reset visits every node, which itself makes timers late.
     this.#resetCounters();
   }
 

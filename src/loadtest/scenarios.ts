@@ -45,7 +45,10 @@ export const DECLARATIONS_MS = 60_000;
 const VIEWS_MS = 120_000;
 export const JOIN_MS = 600_000;
 
-/** Time between two broadcasts: this machine needs about half a ms for each node. */
+/**
+ * The time between two broadcasts, ms. It allows 1 ms per node, because delivering a broadcast takes about half a ms of
+ * CPU time per node.
+ */
 function broadcastMs(nodes: number): number {
   return Math.max(1000, nodes);
 }

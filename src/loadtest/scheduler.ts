@@ -6,10 +6,13 @@ import { Wheel } from './wheel.ts';
 
 /** Maximum number of packets that wait for a paused node. A socket's buffer holds about as many. */
 const PAUSED_PACKETS_MAX = 256;
-/** Maximum number of turns of nodes in one call of run(). A leader's turn sends to its whole slice, and counts more. */
+/**
+ * Maximum number of node turns in one call of run(). When a slice leader forwards updates to its whole slice, its turn
+ * counts as LEADER_TURNS more.
+ */
 const TURNS_MAX = 24;
 const LEADER_TURNS = 12;
-/** Periodic work that has waited this long gets one turn in each call of run(), ms. */
+/** Each call of run() gives one turn to periodic work that is overdue by this much, so that it cannot starve, ms. */
 const WAIT_MS_MAX = 1000;
 
 /**
@@ -19,7 +22,7 @@ const WAIT_MS_MAX = 1000;
  *   1. work that other members wait for: answers, and the steps of a dead declaration
  *   2. slice leaders, whose packets get fuller while they wait
  *   3. periodic work and acting on the journal, once the leaders of all threads have caught up. Otherwise nodes would
- *      compare their digests, and repair what is still on its way
+ *      compare their digests too early, and repair updates that the leaders are about to deliver
  */
 export class Scheduler {
   readonly lateness = new Lateness();
@@ -88,7 +91,7 @@ export class Scheduler {
     node.held = [];
   }
 
-  /** Gives their turn to some nodes that were due by `dueMs`. Returns true when more of them may wait. */
+  /** Runs a limited number of the nodes that were due by `dueMs`. Returns true when more may be waiting. */
   run(nowMs: number, dueMs: number, areLeadersBusy: boolean): boolean {
     const overdue = this.#periodic.pop(dueMs - WAIT_MS_MAX);
     const isIdle = dueMs === nowMs && !areLeadersBusy;

@@ -19,8 +19,8 @@ type Counts = Pick<Sample, 'declarationCount' | 'falsePositives' | 'suspicions' 
 /** Counts the dead declarations of nodes about each other, true and false ones. All times are ms of the same clock. */
 export class Tally {
   /**
-   * Nodes that a fault affects. Dead declarations by them or about them are not false positives: without packets a node
-   * must believe that the others are gone.
+   * The nodes that a network fault affects. Dead declarations by or about these nodes do not count as false positives,
+   * because a node that receives no packets has to conclude that the others have failed.
    */
   faulty: ReadonlySet<number> = new Set();
   /** The kill time by node; NaN while it runs. A Map lookup would cost as much as the rest of a dead declaration. */
@@ -62,7 +62,9 @@ export class Tally {
     else if (event.type === 'alive') this.#refutations++;
   }
 
-  /** The same for the entries of a node's journal from `first` on. Returns their end. */
+  /**
+   * Like count(), for the entries of a node's journal from index `first` on. Returns the index after the last entry.
+   */
   countJournal(observer: number, { names, table }: EngineKernels, first: number, atMs: number): number {
     const end = journalEnd(table);
     for (let n = first; n < end; n++) {

@@ -12,9 +12,10 @@ export function progressMemory(threads: number): Float64Array {
 }
 
 /**
- * What the threads of a load test know of each other. On separate machines an ack never waits behind the packets of
- * thousands of other nodes. So here no timer fires while any thread has older packets in its socket. Overload then
- * makes timers late, which counts in all results, but does not look like loss. Times are ms of a shared clock.
+ * Shares the progress of the threads of a load test, so that no timer fires while any thread still has older packets in
+ * its socket. Otherwise a probe could time out while its ack waits behind the packets of thousands of other nodes,
+ * which never happens on separate machines. Overload therefore makes timers late instead of looking like packet loss,
+ * and that delay is included in all results. Times are ms of a shared clock.
  */
 export class ThreadProgress {
   readonly #memory: Float64Array;
@@ -31,7 +32,7 @@ export class ThreadProgress {
 
   /**
    * Call this once per turn of the event loop. `isDrained`: this thread has emptied its socket since the last call.
-   * Returns for how long timers must have been due to fire.
+   * Returns the lag, ms: only timers that are overdue by at least this much may fire.
    */
   lagMs(nowMs: number, isDrained: boolean): number {
     if (isDrained) {

@@ -34,8 +34,8 @@ export type Fault =
   /** Blocks everything between the nodes below `border` and the others. */
   | { readonly kind: 'partition'; readonly border: number }
   /**
-   * These nodes lose this share of their incoming packets, and of their outgoing ones too unless `oneWay` is
-   * set. Either all the time, or in every second period of this many ms.
+   * These nodes lose the share `ratio` of their incoming packets. Unless `oneWay` is set, they also lose that share of
+   * their outgoing ones. The fault is on and off for `periodMs` in turn, or always on if that is 0.
    */
   | {
       readonly kind: 'some';
@@ -76,8 +76,9 @@ export type FromThread =
 /** The results of one thread. */
 export interface Sample {
   /**
-   * How many members its live nodes know as alive or suspect (fewest, sum, most), and the number of live
-   * nodes. `digests` are the different digests of their member tables, at most two.
+   * A summary of the views of the thread's live nodes. `min`, `sum` and `max` are over the number of members that each
+   * node knows as alive or suspect, and `nodes` counts the nodes. `digests` holds up to two distinct digests of their
+   * member tables, which is enough to tell whether they agree.
    */
   readonly view: {
     readonly min: number;
@@ -87,13 +88,13 @@ export interface Sample {
     readonly digests: readonly number[];
   };
   /**
-   * Dead declarations about killed nodes (each observer once), by ms since the kill; and the time of the first dead
-   * declaration about each.
+   * `declarations` is a histogram of the dead declarations about killed nodes, by ms since the kill, in which each
+   * observer counts once. `firsts` has the time of the first declaration about each killed node.
    */
   readonly declarations: Uint32Array | undefined;
   readonly declarationCount: number;
   readonly firsts: readonly (readonly [node: number, ms: number])[];
-  /** The number of times that healthy observers declared live nodes dead, and the names of those nodes. */
+  /** The number of times that healthy observers declared live nodes dead, and the indexes of those nodes. */
   readonly falsePositives: number;
   readonly accused: readonly number[];
   readonly suspicions: number;
@@ -114,7 +115,10 @@ export interface Sample {
 }
 
 export interface BroadcastCounts {
-  /** Deliveries, and reports to senders, by ms since the message was sent. */
+  /**
+   * Histograms by ms since the message was sent: `arrivals` counts deliveries, and `reports` counts the delivery
+   * reports that reached senders.
+   */
   readonly arrivals: Uint32Array;
   readonly reports: Uint32Array;
   /** Packets with a message. */

@@ -3,8 +3,8 @@ import { TABLE } from '../kernels/layout.ts';
 import type { Sample } from './types.ts';
 
 /**
- * A copy of what a sample needs of a node's table. It is copied because reading thousands of tables at once would stall
- * their thread.
+ * The values of a node's member table that a sample needs. They are cached here, because reading thousands of tables
+ * for one sample would stall their thread.
  */
 export interface NodeView {
   /** The members that it knows as alive or suspect. */
