@@ -1,5 +1,5 @@
-// What actors need from shards beyond the public API. The symbols are registered, because actors are a separate
-// bundle.
+// The internal interface between actors and shards. Its symbols come from Symbol.for(), because actors are a separate
+// bundle with its own copy of this file.
 import type { AlarmStats } from './alarm-stats.ts';
 import type { WarningCode } from './errors.ts';
 
@@ -15,7 +15,10 @@ export const REDIRECT: unique symbol = Symbol.for('hearsay.shards.redirect');
 export interface CallHooks {
   /** Names the call in errors. */
   describe(key: string): string;
-  /** The result in an answer. Throws the HearsayError with which the call rejects. */
+  /**
+   * Extracts the result from an answer. If the answer is an error, it throws the HearsayError with which the call
+   * rejects.
+   */
   decode(answer: string, key: string): unknown;
 }
 
@@ -36,7 +39,7 @@ export interface HostHooks<Shard = unknown> {
   describe(key: string, data: string): string;
   /** The shard is about to close, so the calls that have not begun should be redirected. */
   release(shard: Shard): void;
-  /** Called when another host has served the shard too. */
+  /** Called when a second copy of the shard has turned up, so another host may have written its actors' states. */
   distrust(shard: Shard): void;
   /** The number of actors in what `lose` has returned. */
   countActors(state: Uint8Array): number;
@@ -47,7 +50,10 @@ export interface HostPort {
   wallMs(): number;
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;
-  /** Passes `data` to this host's `answer` as a call would, or turns it away. Then it calls `done`. */
+  /**
+   * Runs a local call: passes `data` to this host's `answer` callback, unless the host refuses the call as it would any
+   * other. Calls `done` afterwards in both cases.
+   */
   call(key: string, data: object, method: string, done: () => void): void;
   warn(code: WarningCode, message: string, fields?: object): void;
 }

@@ -111,22 +111,23 @@ export const COPIED_BYTES_MAX = 2 * 1048576;
 
 /**
  * Returns a part of a received message in a form that the caller may keep. A short part is copied, so that it does not
- * keep the whole message in memory. A long part can only come from a stream, whose memory nobody writes to again.
+ * keep the whole message in memory. A long part is returned as it is. That is safe because it can only come from a
+ * stream, whose buffer is never reused.
  */
 export function keepable(part: Uint8Array): Uint8Array {
   return part.length > COPIED_BYTES_MAX ? part : part.slice();
 }
 
 /**
- * Memory that the caller will write before anybody reads it. A large buffer is not zeroed, because that would block the
- * engine as a copy does.
+ * Allocates memory that the caller must fill before anybody reads it. A large buffer is not zeroed, because zeroing it
+ * would block the engine's thread for as long as a copy would.
  */
 export function allocUnsafe(length: number): Uint8Array<ArrayBuffer> {
   if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
 }
 
-/** Decodes UTF-8 whose bytes are the characters of a text (latin1()). */
+/** Decodes UTF-8 bytes that are given as a string with one character per byte, as latin1() returns them. */
 export function textOfLatin1(bytes: string): string {
   return /^[\0-\x7f]*$/.test(bytes) ? bytes : textOf(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
 }

@@ -1,4 +1,5 @@
-// These helpers are separate from errors.ts, which the package's other entry points import from the main entry point.
+// These helpers are not in errors.ts, because the package's other entry points do not bundle that file. They import its
+// exports from the main entry point.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

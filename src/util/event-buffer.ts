@@ -13,8 +13,8 @@ export interface Consumer {
 
 /**
  * A bounded queue between a producer that cannot wait and a slower consumer: `cluster.events()`, `map.subscribe()`.
- * When it is full, it drops and counts the oldest entry, because newer entries are worth more. A consumer that is
- * waiting when a burst begins gets to run before anything is dropped.
+ * When it is full, it drops and counts the oldest entry, because newer entries are worth more. If the consumer is
+ * waiting when a burst of entries begins, the buffer exceeds its capacity until the consumer has had a chance to run.
  */
 export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;

@@ -2,7 +2,10 @@ import { describeText } from './printable.ts';
 
 /** The maximum length of a key for which we search for the intended spelling. */
 const KEY_CHARACTERS_MAX = 60;
-/** Keys with at least this many equal characters at the beginning count as a misspelling of each other. */
+/**
+ * A key that is a prefix of another key counts as a misspelling of it, and vice versa, if the shorter one has at least
+ * this many characters.
+ */
 const PREFIX_CHARACTERS = 3;
 const DISTANCE_MAX = 2;
 /**

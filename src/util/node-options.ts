@@ -4,9 +4,10 @@ const PRELOAD = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/;
 /** Matches the loader hooks of Yarn Plug'n'Play, without which packages cannot be read. */
 const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
 /**
- * The options that matter to our threads: how modules and names are resolved, what is permitted, and how faults show.
- * Process-wide options apply to threads anyway. Node accepts them for a worker only in an unchanged option string, and
- * does not list them.
+ * Matches the Node options that are passed on to our worker threads: those for module and DNS resolution, permissions,
+ * and the reporting of errors and warnings. Process-wide options apply to threads anyway, and must be left out, because
+ * Node rejects them in a worker's NODE_OPTIONS unless that string is unchanged. Node offers no list of the process-wide
+ * options, so this is an allowlist.
  */
 const PER_THREAD =
   /^(-C$|--(no-)?(conditions|preserve-symlinks|(experimental-)?(strip-types|transform-types|require-module|detect-module|permission)|allow-|addons|dns-result-order|network-family-autoselection|enable-source-maps|warnings|deprecation|disable-warning|trace-(warnings|deprecation)|unhandled-rejections))/;

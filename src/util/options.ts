@@ -56,8 +56,8 @@ export function converted<T>(options: T, forms: Readonly<Record<string, Form>>):
 }
 
 /**
- * Like converted(), for a method that must not throw at an unknown option because an earlier release accepted such
- * calls. It warns instead, once for each method and option.
+ * Like converted(), but also warns of unknown options, once for each method and option. It does not throw, because
+ * earlier releases accepted such calls.
  */
 export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options === 'object') {

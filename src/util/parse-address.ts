@@ -1,5 +1,5 @@
-// This file is separate from address.ts, so that CLI commands can use address.ts without loading the library for its
-// error class.
+// This file is separate from address.ts because it needs HearsayError, and importing that class loads the whole
+// library. CLI commands can thus use address.ts without that cost.
 import { type Address, parseIp } from './address.ts';
 import { HearsayError } from './errors.ts';
 

@@ -1,6 +1,6 @@
 /**
- * One buffer that its users take and give back. V8 runs a full garbage collection after some MB of new ArrayBuffers,
- * however short their lives are, so a stream of long messages must allocate as few as it can.
+ * A pool of one reusable buffer. V8 runs a full garbage collection after every few MB of new ArrayBuffers, even
+ * short-lived ones. So code that handles many long messages must allocate as few buffers as it can.
  */
 export class SpareBuffer {
   #spare: ArrayBufferLike | undefined;
