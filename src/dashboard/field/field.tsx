@@ -23,7 +23,7 @@ function orderOf({ run, members }: Picture): Order {
 /** Cells are painted here as single pixels, then enlarged. */
 const scratch = document.createElement('canvas').getContext('2d', { willReadFrequently: true });
 
-/** Makes a canvas as large as the field, with a margin for marks at its edge. */
+/** Resizes a canvas to the member grid, plus a margin for status marks that extend beyond the cells at its edge. */
 function prepare(
   canvas: HTMLCanvasElement | null,
   layout: FieldLayout,

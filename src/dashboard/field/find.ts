@@ -1,6 +1,9 @@
 import { type FieldLayout, memberAt, spotOf } from './layout.ts';
 
-/** The member under the pointer, or -1. A member that is not alive is already hit from `reach` pixels away. */
+/**
+ * Returns the member under the pointer, or -1. The members in `marks` are not alive, and are easier to hit: the pointer
+ * may be up to `reach` pixels away from them.
+ */
 export function findMember(layout: FieldLayout, x: number, y: number, marks: readonly number[], reach: number): number {
   let best = -1;
   let least = reach;
@@ -16,8 +19,8 @@ export function findMember(layout: FieldLayout, x: number, y: number, marks: rea
 }
 
 /**
- * Returns the member to which a key press moves the selection from the given member (-1: none selected); undefined for
- * a key without a meaning here.
+ * Returns the member that is selected after a key press. `from` is the current selection, or -1 for none. Returns
+ * undefined for a key that does not move the selection.
  */
 export function walk(
   layout: FieldLayout,

@@ -11,8 +11,8 @@ interface NamesProps {
 }
 
 /**
- * The name of a zone beside its cells (above them on a phone), and of the service when each has a row of its
- * own.
+ * Shows the name of a zone beside its cells, or above them on a phone. When each service has its own row, it also shows
+ * the name of the service.
  */
 export function Names({ layout, block, note }: NamesProps) {
   const { zone, service, ids } = block.group;

@@ -18,8 +18,8 @@ export interface Block {
 }
 
 /**
- * Where each cell of the field is. The field is a grid: all rows have the same number of columns, and each
- * row its own distance from the top. All lengths are CSS pixels.
+ * The positions of the cells in the field, which is the grid of members. All rows have the same number of columns, but
+ * their vertical spacing varies, so `rowY` lists the top of each. All lengths are CSS pixels.
  */
 export interface FieldLayout {
   /** Width of a cell with the gap after it. */

@@ -43,8 +43,8 @@ const FAINT = 0.35;
 const FAINT_ALPHA = Math.round(FAINT * 255) << 24;
 
 /**
- * Draws all cells. Each cell is one pixel of `scratch`, which is then enlarged without smoothing, and the
- * gaps are cut out: the cost does not grow with what changed.
+ * Draws all cells. Each cell is painted as one pixel of `scratch`. That image is then enlarged without smoothing, and
+ * the gaps between the cells are cleared. So the cost does not depend on how many cells have changed.
  */
 export function paintCells(
   context: CanvasRenderingContext2D,
@@ -69,8 +69,8 @@ export function paintCells(
 }
 
 /**
- * A cache of each colour's pixel value, in the form that an ImageData has on all machines that browsers run on: alpha
- * in the top byte.
+ * Caches the ImageData pixel value of each CSS colour. Alpha is in the top byte, because all machines that run browsers
+ * are little-endian.
  */
 const known = new Map<string, number>();
 

@@ -9,16 +9,17 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
 }
 
 /**
- * The member that reported the death, if the agent saw nothing of the suspicion itself. That need not be the member
- * that declared the death, because a repair message names only its sender.
+ * Returns the member that told the agent of a death, if the agent saw nothing of the preceding suspicion. Another
+ * member may have declared the death: when the update arrives through anti-entropy repair, the message names only its
+ * sender.
  */
 export function reporter(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
 /**
- * True when an observed crash ended the suspicion. Version 0.2.0 does not report that, so it is inferred: only an
- * observed crash ends a suspicion at the moment when it starts.
+ * True when an observed crash ended the suspicion. An agent of version 0.2.0 does not report `hasCrashed`. The crash is
+ * then inferred from a duration of 0 ms, because nothing else ends a suspicion at once.
  */
 export function isCrash(suspicion: Suspicion): boolean {
   const { outcome, hasCrashed, steps } = suspicion;

@@ -5,7 +5,7 @@ const HIGH = 20;
 /** The height of the area below the axis, where a minute's failures and leaves are stacked. */
 const DEEP = 24;
 
-/** Joins upwards, failures and leaves downwards, a bar for each minute of the last hour. */
+/** A bar chart of the last hour, with one bar per minute. Joins point upwards; failures and leaves point downwards. */
 export function Pulse({ minutes }: { readonly minutes: readonly Minute[] }) {
   const height = (count: number): number => Math.min(HIGH, count * 4);
   const bar = (minute: number, y: number, high: number, colour: string) =>

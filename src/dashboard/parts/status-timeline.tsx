@@ -1,7 +1,10 @@
 import type { LiveEvent } from '../../agent/view/messages.ts';
 
 const MINUTE = 60_000;
-/** The time spans that a timeline can show. A young cluster would hardly be visible on a span of an hour. */
+/**
+ * The time spans that a timeline can show. The short ones are for an agent that has just started, whose history would
+ * be too narrow to see on a span of an hour.
+ */
 const LENGTHS = [1, 5, 15, 60].map((minutes) => minutes * MINUTE);
 
 /** The time span that the timelines show, ms. `startedAt` is the agent's start, before which it knows nothing. */
@@ -9,7 +12,7 @@ export function timelineSpan(startedAt: number, now: number): number {
   return LENGTHS.find((length) => length >= now - startedAt) ?? (LENGTHS.at(-1) as number);
 }
 
-/** When a member was there, and when something was wrong with it. */
+/** The periods in which a member was in the cluster, and the events in which it was suspected or declared dead. */
 export interface StatusHistory {
   readonly spans: readonly (readonly [from: number, to: number])[];
   readonly marks: readonly LiveEvent[];

@@ -24,13 +24,15 @@ export interface Sink {
 }
 
 /**
- * Keeps up with an agent: first a snapshot, then numbered changes. A missing number, another run of the
- * agent, a closed or a silent connection all lead to a new snapshot.
+ * Follows the state of an agent by loading a snapshot and then applying numbered changes. It loads a new snapshot when
+ * a change is missing, when the agent has restarted, and when the connection closes or falls silent.
  */
 export class Follower {
   readonly #source: Source;
   readonly #sink: Sink;
-  /** Changes that came before their snapshot; undefined while each one is passed on. */
+  /**
+   * Buffers the changes that arrive while a snapshot is loading. It is undefined once changes are passed on directly.
+   */
   #waiting: Change[] | undefined = [];
   #run = '';
   #number = 0;

@@ -40,8 +40,8 @@ export class Picture {
   /** When the last of the snapshot's minutes ends. */
   readonly minutesTo: number;
   /**
-   * The counts of each minute, keyed by how many minutes after `minutesTo` it ends. The snapshot's minutes have the
-   * keys -59 to 0.
+   * The event counts of each minute. The key is the end of the minute, in minutes after `minutesTo`. So the snapshot's
+   * minutes have the keys -59 to 0.
    */
   readonly minutes: Map<number, Minute>;
 

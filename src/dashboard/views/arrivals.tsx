@@ -10,7 +10,10 @@ interface ArrivalsProps {
   readonly moment: number;
 }
 
-/** For small clusters, where the names fit: when each member received the update, on one axis. */
+/**
+ * Shows when each member received the update, on a shared time axis. It is used for clusters that are small enough to
+ * list every name.
+ */
 export function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
   const classes = wave && classesAt(wave, moment);
   const ids = orderMembers(members).groups.flatMap((group) => group.ids);

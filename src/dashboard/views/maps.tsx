@@ -63,7 +63,10 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
   );
 }
 
-/** In a large cluster only some members are asked for their maps, so a name can also be typed. */
+/**
+ * A form that opens a map by name. It is needed because the list of names may be incomplete: in a large cluster, only
+ * some members are asked for their maps.
+ */
 function OpenMap({ agent, open }: { readonly agent: string; open(name: string): Promise<void> }) {
   const name = useSignal('');
   const submit = (event: Event): void => {

@@ -12,7 +12,10 @@ import { age, short } from '../text.ts';
 /** Up to this many members, the table has room for descriptions and for each member's last hour. */
 export const FEW = 40;
 const ROW_HEIGHT = 36;
-/** A member that the agent learns of within this time of its own start is assumed to have existed before, ms. */
+/**
+ * If the agent discovers a member this soon after the agent's start, the member is assumed to be older than the agent,
+ * ms.
+ */
 const JOIN_MS = 10_000;
 
 interface TableProps {

@@ -5,7 +5,10 @@ import type { Picture } from '../state/picture.ts';
 import { num, short, size, span } from '../text.ts';
 import { DistanceMap } from './distance-map.tsx';
 
-/** A pair of zones is marked when it differs from its usual time by this share, and by this many ms. */
+/**
+ * A pair of zones is highlighted when its round-trip time differs from the usual one by more than both this share and
+ * UNUSUAL_MS.
+ */
 const UNUSUAL = 0.3;
 const UNUSUAL_MS = 1;
 const SUGGESTED = 20;

@@ -41,8 +41,8 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
   const spread = answer.value ?? undefined;
   const wave = useMemo(() => spread && waveOf(spread, members.count), [spread, members.count]);
   /**
-   * While a test rumor is awaited: the start time of the previous update, or 0 if there was none. -1 when no rumor is
-   * awaited.
+   * The start time of the update that was shown when the user sent a test rumor, or 0 if there was none. It lets us
+   * tell the new rumor from the old one. It is -1 while no test rumor is awaited.
    */
   const before = useSignal(-1);
   const refusal = useSignal('');

@@ -6,7 +6,7 @@ import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { many, span } from '../text.ts';
 
-/** Members that fail within this time in one zone have something in common, ms. */
+/** Failures in one zone that are this close in time probably have a common cause, ms. */
 const TOGETHER_MS = 5000;
 /**
  * Two members' reports of a failure refer to the same failure if their times differ by less than this, ms. Their clocks
@@ -29,7 +29,10 @@ interface TimelineProps {
   readonly asked?: readonly string[];
 }
 
-/** One suspicion. A death that this member has only heard of is traced back to the member that declared it. */
+/**
+ * Shows one suspicion. If the agent has only been told of the death, the timeline is fetched from the member that
+ * reported it, and so on back to the member that declared it.
+ */
 export function Timeline({ asked = [], ...props }: TimelineProps) {
   const by = reporter(props.timeline);
   if (by !== undefined && !asked.includes(by)) return <Hearsay {...props} asked={[...asked, by]} by={by} />;
