@@ -13,7 +13,7 @@ import { quantile } from './quantile.ts';
 export interface Timed {
   /** Called before each run. Its time does not count. */
   before?(): void;
-  /** The measured work. It does whatever the case is named after `operations` times. */
+  /** The measured work. One call performs the case's operation `operations` times. */
   run(): void;
 }
 
@@ -55,9 +55,9 @@ export interface CaseResult {
   readonly operations: number;
   readonly timings: Partial<Record<BackendName, Timing>>;
   /**
-   * Median of the rounds' ratios TypeScript / C++, with the second lowest and second highest ratio. With nine
-   * rounds the true median is between those two with 96 % confidence, whatever the distribution. Absent
-   * without C++.
+   * The speedup of C++. Each round gives one ratio of the TypeScript time to the C++ time. `median` is the median of
+   * these ratios, and `low` and `high` are the second lowest and the second highest. With nine rounds, the true median
+   * lies between them with 96 % confidence, whatever the distribution. Absent without C++.
    */
   readonly ratio?: { readonly median: number; readonly low: number; readonly high: number };
   /** Hash of the output after the same runs. Equal for all implementations. */

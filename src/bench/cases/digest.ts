@@ -1,8 +1,7 @@
 /**
- * The cost of finding differences: hashing a whole table (with cached hashes of names and profiles, and with
- * a new key), making its sketch, finding ten differing members in a sketch, and hashing 64 MiB of values.
- * Goals: the whole table of 10,000 in at most 100 us; values in at most twice the time of reading the same
- * memory, which another case measures.
+ * Measures the cost of finding differences: hashing a whole table, building its sketch, and finding ten differing
+ * members in a sketch. The table is hashed both with cached hashes of names and profiles, and with a new key. Goal:
+ * hashing a table of 10,000 members in at most 100 us.
  */
 
 import type { Backend } from '../../kernels/backend.ts';

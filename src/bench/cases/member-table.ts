@@ -1,7 +1,7 @@
 /**
- * The cost of membership: a push/pull body with mostly known members, a first join, a packet of updates, a
- * random choice, the next probe, and our own push/pull body. Members have names of 10 bytes and metadata of
- * 24 bytes. Goal: 10,000 unchanged node states in at most 2 ms.
+ * Measures the member table: merging a push/pull body of known members, a first join and a packet of updates; choosing
+ * the next probe target; encoding our own push/pull body; and looking up a name. Members have names of 10 bytes and
+ * metadata of 24 bytes. Goal: merging 10,000 unchanged node states in at most 2 ms.
  */
 import type { Backend } from '../../kernels/backend.ts';
 import type { Interner, MemberTable, PacketCodec } from '../../kernels/contract.ts';
@@ -163,7 +163,7 @@ function updateCase(members: number): BenchCase {
         const at = codec.recordsOffset + (1 + i) * RECORD.stride;
         const incarnation = (codec.u32[(at + RECORD.number) >>> 2] as number) + 1;
         codec.u32[(at + RECORD.number) >>> 2] = incarnation;
-        // A suspicion, and in the next packet its refutation, so that the next suspicion is new again.
+        // Alternate between a suspicion and its refutation, so that every suspicion changes the table.
         codec.u8[at + RECORD.kind] = i >= 5 && packet % 2 === 0 ? MESSAGE.suspect : MESSAGE.alive;
       }
       changes += table.merge(0, codec, 1, 10, 0);
