@@ -1,9 +1,9 @@
 // The only source file of the addon that is compiled. CMakeLists.txt, binding.gyp and scripts/prebuilds.mjs
 // compile it with the options in native/flags.txt.
 //
-// Worker threads load the addon many times. Each load gets its own Addon object and AddonData, and nothing is
-// static. Handles are type-tagged, so a method on a foreign object throws instead of crashing. A handle keeps its
-// arena alive.
+// Worker threads load the addon many times. Each load gets its own Addon object and AddonData, and nothing is static.
+// Each method checks its receiver's class (LiveHandles in binding/addon_data.hpp), so a method on a foreign object
+// throws instead of crashing. A handle keeps its arena alive.
 
 #ifndef NAPI_VERSION
 #define NAPI_VERSION 9

@@ -12,7 +12,7 @@
 //   useSeal(cipher, header, label, nonces)            tells the fast path how datagrams are sealed
 //                                                     (NativeUdpSocket in src/transport/native.ts)
 //   ref(), unref(), kernelDrops()
-//   close()                                           onEvents(kClosed) follows when it is done
+//   close()                                           onEvents(kEventClosed) follows when it is done
 //
 // onEvents(bits) is called once per readiness event. The bits are: 1 readable, 2 writable, 8 ICMP refusals are waiting,
 // 16 closed, 32 broken, 64 the heartbeat table has raised an alarm, 128 a datagram that was handled on the fast path
