@@ -1,13 +1,16 @@
+import { StringDecoder } from 'node:string_decoder';
 import type { Instance } from '../../index.ts';
 
-/** Characters of a value or message that viewers see. */
+/** How many bytes of a value or message viewers see. */
 const TEXT_MAX = 200;
 
 /** The beginning of the data as text; undefined when it is binary. */
 export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
   // Text has no control characters below the tab.
-  return start.some((byte) => byte < 9) ? undefined : Buffer.from(start).toString();
+  if (start.some((byte) => byte < 9)) return undefined;
+  // The decoder holds back a character that the cut has split.
+  return new StringDecoder().write(start);
 }
 
 /** `mail:25`. */
