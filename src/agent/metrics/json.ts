@@ -1,4 +1,4 @@
-import type { Metric, Sample } from '../../metrics/text.ts';
+import type { Metric } from '../../metrics/text.ts';
 
 /**
  * Metrics in the form in which Consul's `/v1/agent/metrics` gives them. Counters count since the start of the
@@ -19,12 +19,12 @@ export function metricsToJson(metrics: readonly Metric[], now: Date): object {
   };
 }
 
-/** One entry for each set of labels. Each set has one sum and one count, and both kinds are in the same order. */
+/** One entry for each set of labels. A metric that has none yet is still listed, with zeros. */
 function seriesOf({ name, samples }: Metric): object[] {
   const sums = samples.filter(({ suffix }) => suffix === '_sum');
   const counts = samples.filter(({ suffix }) => suffix === '_count');
-  return counts.map(({ labels, value: count }, i) => {
-    const sum = (sums[i] as Sample).value;
+  return (counts.length > 0 ? counts : [{ labels: {}, value: 0 }]).map(({ labels, value: count }, i) => {
+    const sum = sums[i]?.value ?? 0;
     return { Name: name, Count: count, Sum: sum, Mean: count === 0 ? 0 : sum / count, Labels: labels };
   });
 }
