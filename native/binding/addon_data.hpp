@@ -24,8 +24,8 @@ class LiveHandles {
     const auto found = classes_.find(handle);
     return found != classes_.end() && found->second == class_id;
   }
-  /// Call this when the addon is finalized. If handles are still alive, the last of them deletes this object, because
-  /// Node does not promise to finalize the handles before the addon at exit.
+  /// Call this when the addon is finalized. At exit, Node may finalize the addon before its handles. So this object is
+  /// deleted now only if no handle is alive. Otherwise it is deleted when the last handle is removed.
   void abandon() {
     abandoned_ = true;
     delete_if_unused();

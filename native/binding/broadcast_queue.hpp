@@ -23,8 +23,8 @@ class BroadcastQueue : public KernelHandle<BroadcastQueue, kernels::BroadcastQue
     return number(info, kernel_.enqueue(count));
   }
 
-  /// (table: MemberTable, codec: Uint8Array of its whole arena, first: u32, mayEvict: u32) -> first change
-  /// that is not done.
+  /// (table: MemberTable, codec: Uint8Array of its whole arena, first: u32, mayEvict: u32) -> index of the first change
+  /// that was not processed.
   Napi::Value relay(const Napi::CallbackInfo& info) {
     MemberTable* table = handle_arg<MemberTable>(info, 0, "table");
     if (table == nullptr) return {};

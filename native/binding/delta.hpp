@@ -14,7 +14,7 @@ class Delta : public KernelHandle<Delta, kernels::Delta> {
 
   explicit Delta(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
-  /// (table: MemberTable, first: u32, count: u32, budgetBytes: u32) -> number of slots that are done.
+  /// (table: MemberTable, first: u32, count: u32, budgetBytes: u32) -> number of slots processed.
   Napi::Value encode(const Napi::CallbackInfo& info) {
     MemberTable* table = handle_arg<MemberTable>(info, 0, "table");
     if (table == nullptr) return {};

@@ -11,7 +11,8 @@
 namespace hearsay::binding {
 
 inline Napi::Value duplicate_descriptor(const Napi::CallbackInfo& info) {
-  // Node treats the descriptors of the standard streams differently: it never closes them.
+  // The copy must not get one of the numbers 0 to 2, because Node takes those for the standard streams and never closes
+  // them.
   constexpr int kLowest = 3;
   Args args(info);
   const int fd = args.i32(0, "fd");

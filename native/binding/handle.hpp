@@ -89,9 +89,9 @@ class HandleRef {
   Napi::ObjectReference reference_;
 };
 
-/// Memory that TypeScript owns and a kernel uses. It holds a strong reference to the Uint8Array, so the
-/// memory lives as long as the handle. An ArrayBuffer must not be transferred to another thread: lend() in
-/// src/kernels/native.ts marks it.
+/// Memory that TypeScript owns and a kernel uses. This object holds a strong reference to the Uint8Array, so the memory
+/// lives as long as the handle. Transferring the ArrayBuffer to another thread would still take the memory away, so
+/// lend() in src/kernels/native.ts marks the buffer as untransferable.
 class Arena {
  public:
   /// Sets the arena to argument `index`, a Uint8Array that begins at the start of an arena of this kernel.
@@ -153,7 +153,8 @@ class Handle : public Napi::ObjectWrap<Derived> {
   }
   ~Handle() override { live_->remove(static_cast<Derived*>(this)); }
 
-  /// A method of the class or of its base. define() sets its data pointer.
+  /// Returns the property descriptor for a method of the class or of its base. The descriptor's `data` pointer is left
+  /// empty here, and define() fills it in.
   template <auto method_pointer>
   static napi_property_descriptor method(const char* name) {
     napi_property_descriptor descriptor{};
@@ -213,7 +214,7 @@ class KernelHandle : public Handle<Derived> {
   /// attach().
   bool attach(uint8_t* data, size_t size) { return kernel_.attach(data, size); }
 
-  /// For kernels that use this one. The address does not change during the lifetime of the handle.
+  /// Gives other kernels access to this kernel. The pointer stays valid for the lifetime of the handle.
   Kernel* kernel() { return &kernel_; }
 
  protected:

@@ -33,7 +33,8 @@ class PacketCodec : public KernelHandle<PacketCodec, kernels::PacketCodec> {
     return number(info, kernel_.index_state(from, nodes));
   }
 
-  /// (source: Uint8Array, count: u32, bytesMax: u32) -> structs skipped * 2^32 + their bytes.
+  /// (source: Uint8Array, count: u32, bytesMax: u32) -> two values packed into one number: (number of skipped structs)
+  /// * 2^32 + (their total length in bytes).
   Napi::Value skip_structs(const Napi::CallbackInfo& info) {
     Args args(info);
     const auto source = args.bytes(0, "source");

@@ -288,8 +288,9 @@ class UdpSocket : public Handle<UdpSocket> {
       auto* state = static_cast<State*>(uv_handle_get_data(reinterpret_cast<uv_handle_t*>(poll)));
       if (state->closing) return;
       if (status >= 0) {
-        // Try to handle the next datagram without JavaScript. A heartbeat moves the next deadline, so tend() below sets
-        // the timer again. If more datagrams are waiting, the event loop reports the socket as readable again.
+        // Try to handle the next datagram without JavaScript. A received heartbeat postpones the deadline for the next
+        // one, so tend() below must set the timer again. One datagram per event is enough: if more are waiting, the
+        // event loop reports the socket as readable again.
         const io::Outcome outcome =
             ready == UV_READABLE ? state->heartbeats.take_next(state->owner->fast_path_.get()) : io::Outcome::passed_on;
         if (outcome == io::Outcome::passed_on) {
@@ -334,8 +335,8 @@ class UdpSocket : public Handle<UdpSocket> {
   }
 
   State* state_ = nullptr;
-  /// The fast path, and references to the objects that it uses. Destroying this object closes the socket, so the fast
-  /// path never runs after these references are released.
+  /// The fast path, and references that keep alive the objects that it uses. The references are released only when this
+  /// UdpSocket is destroyed. That also closes the socket, so the fast path never uses a released object.
   std::unique_ptr<io::ReceiveFastPath> fast_path_;
   std::vector<HandleRef<MemberTable>> tables_;
   HandleRef<AesGcm> cipher_;

@@ -60,7 +60,7 @@ class AesGcm {
     return failed();
   }
 
-  /// OpenSSL overwrites the key when it frees the context. All later operations fail.
+  /// Erases the key by freeing the contexts, which makes OpenSSL overwrite it. All later operations fail.
   void wipe() {
     for (evp_cipher_ctx_st*& context : contexts_) {
       if (context != nullptr) EVP_CIPHER_CTX_free(context);

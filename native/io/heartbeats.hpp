@@ -14,7 +14,8 @@ class Heartbeats {
  public:
   explicit Heartbeats(UdpSocket& socket) : socket_(socket) {}
 
-  /// Row i belongs to the local IPv4 address `first_ip` + i. With 0 there is one row, for all addresses.
+  /// Row i of the table belongs to the local IPv4 address `first_ip` + i. If `first_ip` is 0, the table must have a
+  /// single row, which serves all local addresses.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes, uint32_t first_ip) {
     if ((first_ip == 0 && rows != 1) || !heartbeat_table_.attach(memory, rows, packet_bytes)) return false;
     first_ip_ = first_ip;
@@ -53,8 +54,8 @@ class Heartbeats {
   }
 
   /// Peeks at the socket's next datagram, and handles it if it is a heartbeat or a plain ping (see is_plain_ping()).
-  /// Any other datagram stays in the socket. Does nothing on a socket for many members, because there receiving in
-  /// batches needs fewer system calls.
+  /// Any other datagram stays in the socket. Does nothing if the socket serves many members (first_ip_ != 0), because
+  /// such a socket needs fewer system calls when it receives in batches.
   Outcome take_next(ReceiveFastPath* fast_path) {
     if (!is_taking() || first_ip_ != 0 || !socket_.peek(peeked_)) return Outcome::passed_on;
     const kernels::Datagram datagram = datagram_of(UdpDescriptor(peeked_.data(), 0), peeked_);
@@ -103,7 +104,8 @@ class Heartbeats {
             offset + length > memory.size() ? std::span<uint8_t>{} : memory.subspan(offset, length)};
   }
 
-  /// Puts the decrypted content behind its datagram, so that the engine need not decrypt it again.
+  /// Copies a datagram's decrypted content into the receive ring, right after the datagram's own bytes, so that the
+  /// engine need not decrypt the datagram again.
   static void append_content(UdpDescriptor descriptor, std::span<uint8_t> ring, std::span<const uint8_t> content) {
     using namespace udp_descriptor;
     const size_t end = size_t{descriptor.get<uint32_t>(offset)} + descriptor.get<uint32_t>(length);

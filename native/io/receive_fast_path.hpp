@@ -121,7 +121,8 @@ class ReceiveFastPath {
         !std::ranges::equal(bytes.first(header_.size()), header_)) {
       return {};
     }
-    // The datagram may be decrypted already, because Heartbeats::take_next() peeks at it before it is received.
+    // This datagram may have been decrypted before, when Heartbeats::take_next() peeked at it and left it in the
+    // socket.
     if (const auto known = content_of(bytes); !known.empty()) return known;
     opened_.clear();
     const auto rest = bytes.subspan(header_.size());

@@ -155,8 +155,8 @@ class UdpSocket {
     fd_ = -1;
   }
 
-  /// Receives up to kUdpBatch datagrams into `ring`: first the descriptors, then slots of kUdpSlotBytes.
-  /// Returns the count, or -errno when the socket is broken.
+  /// Receives up to kUdpBatch datagrams into `ring`, which consists of the descriptors followed by one slot of
+  /// kUdpSlotBytes per datagram. Returns the count, or -errno when the socket is broken.
   int receive(std::span<uint8_t> ring) {
     if (ring.size() < kUdpDescriptorsBytes + kUdpSlotBytes) return -EINVAL;
     const auto count =
@@ -172,7 +172,8 @@ class UdpSocket {
       received = ::recvmmsg(fd_, batch.messages, count, MSG_DONTWAIT, nullptr);
     } while (received < 0 && errno == EINTR);
     if (received < 0) {
-      // An ICMP message makes the next call fail once. errors() returns the details.
+      // After an ICMP error has arrived, the next call on the socket fails once. That is not a broken socket, so report
+      // 0 datagrams. errors() returns the details of the ICMP error.
       return is_broken(errno) ? -errno : 0;
     }
     for (uint32_t i = 0; i < static_cast<uint32_t>(received); i++) {
@@ -187,8 +188,9 @@ class UdpSocket {
     return received;
   }
 
-  /// Copies the next datagram, or its beginning, into `memory` behind the descriptors, and leaves it in the socket.
-  /// The first descriptor gets its whole length. Returns false when there is none.
+  /// Copies the next datagram into `memory`, after the descriptors, without removing it from the socket. If the
+  /// datagram does not fit, the copy is truncated, but descriptor 0 still gets the full length. Returns false when no
+  /// datagram is waiting.
   bool peek(std::span<uint8_t> memory) {
     if (memory.size() < kUdpDescriptorsBytes) return false;
     sockaddr_storage from{};
@@ -208,8 +210,8 @@ class UdpSocket {
   void discard() { ::recv(fd_, nullptr, 0, MSG_DONTWAIT); }
 
   struct Sent {
-    /// Descriptors that are done, counted from the first one. Fewer than requested when the system's buffer
-    /// is full.
+    /// How many descriptors were processed, starting at descriptor 0. This is fewer than requested when the socket's
+    /// send buffer is full.
     uint32_t taken;
     /// How many of them have a negative result.
     uint32_t failed;
@@ -226,7 +228,8 @@ class UdpSocket {
     uint32_t prepared = 0;
     for (; prepared < count; prepared++) {
       if (prepare_send(batch, prepared, UdpDescriptor(memory.data(), prepared), memory)) continue;
-      // This descriptor cannot be sent at all. Send those before it; it fails alone below.
+      // This descriptor cannot be sent at all. The loop below sends the descriptors before it, marks this one as
+      // failed, and then continues with the rest.
       break;
     }
     while (sent.taken < count) {
@@ -296,9 +299,9 @@ class UdpSocket {
     return static_cast<int>(count);
   }
 
-  /// Number of datagrams that were dropped because our receive buffer was full. It is the same counter that
-  /// SO_RXQ_OVFL adds to packets. Reading it on request costs nothing per packet, and also reports drops
-  /// after which no packet arrived.
+  /// Number of datagrams that were dropped because our receive buffer was full. SO_RXQ_OVFL would attach the same
+  /// counter to each received packet. Querying it instead costs nothing per packet, and also shows the drops since the
+  /// last packet that arrived.
   uint32_t kernel_drops() const {
     uint32_t info[9] = {};
     socklen_t size = sizeof info;
@@ -337,8 +340,9 @@ class UdpSocket {
 
   void set_option(int level, int name, int value) { ::setsockopt(fd_, level, name, &value, sizeof value); }
 
-  /// Sets the size of a socket buffer. A socket for many nodes needs more than the system's limit for unprivileged
-  /// processes, so it first tries the option `force`, which only a privileged process may use.
+  /// Sets the size of a socket buffer with the socket option `name`. A socket for many nodes needs more than that
+  /// option allows. So for such a size this first tries the option `force`, which ignores the system's limit but works
+  /// only in a privileged process.
   void grow_buffer(int name, int force, int bytes) {
     if (bytes > kNodeBufferBytes && ::setsockopt(fd_, SOL_SOCKET, force, &bytes, sizeof bytes) == 0) return;
     for (; bytes >= 65536; bytes /= 2) {

@@ -22,7 +22,8 @@ class BlockHeap {
   BlockHeap(uint32_t* heads, uint32_t* top, uint8_t* heap, uint32_t heap_bytes)
       : heads_(heads), top_(top), heap_(heap), bytes_(heap_bytes) {}
 
-  // Index of the smallest size that holds this length. The length is at most kBlockBytesMax.
+  // Returns the size class for `length`: the index of the smallest block size in kSizes that can hold it. `length` must
+  // be at most kBlockBytesMax.
   static constexpr uint32_t class_of(uint32_t length) {
     uint32_t block_class = 0;
     while (kSizes[block_class] < length) block_class++;

@@ -13,8 +13,8 @@ class BroadcastHeap {
  public:
   explicit BroadcastHeap(const QueueView& view) : view_(view) {}
 
-  /// Allocates the block of an entry and copies `length` bytes into it. The caller has checked that all
-  /// blocks fit.
+  /// Allocates the block of an entry and copies `length` bytes into it. The caller must have checked that the new block
+  /// and the existing ones together fit into the heap.
   void push(uint32_t index, const uint8_t* from, uint32_t length) {
     if (uint64_t{top()} + length > view_.heap_bytes) slide();
     const QueueEntry entry = view_.entry(index);

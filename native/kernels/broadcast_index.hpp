@@ -29,7 +29,8 @@ class BroadcastIndex {
       bucket = (bucket + 1) & mask;
       const uint32_t value = table[bucket];
       if (value == 0) break;
-      // An entry may fill the hole unless its home bucket comes after the hole.
+      // Move this entry back into the hole, unless that would put it before its home bucket (the bucket to which its
+      // key hashes). A search starts at the home bucket, and would then miss the entry.
       const uint32_t home = home_of(view_.entry(value - 1).key());
       if (((bucket - home) & mask) < ((bucket - hole) & mask)) continue;
       table[hole] = value;

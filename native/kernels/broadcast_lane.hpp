@@ -1,5 +1,5 @@
-// One lane of a broadcast queue: a sorted list of entry indices. The C++ half of
-// src/kernels/js/broadcast-lane.ts.
+// One lane of a broadcast queue. A queue has two lanes, one for membership updates and one for user messages. Each is a
+// list of entry indices, sorted in sending order. The C++ half of src/kernels/js/broadcast-lane.ts.
 #pragma once
 
 #include <algorithm>
@@ -43,7 +43,7 @@ class BroadcastLane {
     set_count(count() + 1);
   }
 
-  /// An entry of this lane is freed. Its place in the list is dropped by the next sort().
+  /// Call this when an entry of this lane is freed. It only lowers the count; the next sort() drops the list position.
   void remove() { set_count(std::max(count(), 1u) - 1); }
 
   /// Removes the last entry of a lane that is not empty, and returns it.
@@ -59,8 +59,9 @@ class BroadcastLane {
       const uint32_t index = list[position];
       if (is_in(index, QueueEntry::kFresh) && (last == kNone || is_before(last, index))) last = index;
     }
-    // Shorten the sorted part. This loses no other entry: each dropped position is stale, because its entry was either
-    // freed, or reused for a new message that is listed again in the unsorted part.
+    // Shorten the sorted part so that it ends with its last queued entry, or before that entry if it is the one being
+    // removed. This loses no other entry, because all later positions are stale: their entries were either freed, or
+    // reused for new messages that are listed again in the unsorted part.
     set_sorted(end > 0 && last == list[end - 1] ? end - 1 : end);
     remove();
     return last < view_.capacity ? last : 0;
@@ -72,7 +73,8 @@ class BroadcastLane {
     const uint32_t old_sorted = sorted();
     if (old_sorted == length && length == count()) return;
     uint32_t* list = order();
-    // Without removals since the last time, the sorted part is still complete.
+    // If no entry was removed since the last sort (length == count()), the sorted part has no stale positions and is
+    // kept as a whole. Otherwise the loop below filters it.
     uint32_t kept = length == count() ? old_sorted : 0;
     for (uint32_t position = kept; position < old_sorted; position++) {
       const uint32_t index = list[position];
@@ -82,7 +84,7 @@ class BroadcastLane {
     for (uint32_t position = old_sorted; position < length; position++) {
       const uint32_t index = list[position];
       if (!is_in(index, QueueEntry::kFresh)) continue;
-      // Changing the state ensures that the entry is kept only once, even if it is listed twice.
+      // A reused entry may be listed twice. Once its state is kQueued, the test above skips its second occurrence.
       view_.entry(index).set_state(QueueEntry::kQueued);
       list[kept++] = index;
     }
@@ -96,8 +98,8 @@ class BroadcastLane {
     set_listed(kept);
   }
 
-  /// Length of the shortest message of a lane that is not empty. In a tier (entries with equal transmits) the
-  /// last entry is the shortest.
+  /// Returns the length of the lane's shortest message. The lane must not be empty. Within a tier (the entries with
+  /// equal transmit counts) the last entry is the shortest, so only that entry of each tier is read.
   uint32_t smallest() const {
     const uint32_t length = sorted();
     uint32_t smallest = layout::kBlockBytesMax;
@@ -156,7 +158,7 @@ class BroadcastLane {
     sort_positions(taken);
     if (positions_[taken - 1] >= length) return;
 
-    // Find the new positions in the old order, before any transmit count changes.
+    // Find the entries' new positions first, while the list is still sorted by the old transmit counts.
     uint32_t movers[layout::kCompoundPartsMax];
     uint32_t targets[layout::kCompoundPartsMax];
     uint32_t mover_count = 0;
@@ -253,7 +255,7 @@ class BroadcastLane {
     uint32_t part[kUnsortedMax];
     std::memcpy(part, list + start, size_t{size} * 4);
     sort_part(part, size);
-    // From the last to the first, so that every entry moves only once.
+    // Merge from the back to the front, so that every entry moves only once.
     uint32_t end = start;
     uint32_t write = start + size;
     for (uint32_t i = size; i-- > 0;) {
@@ -266,7 +268,7 @@ class BroadcastLane {
     }
   }
 
-  /// Insertion sort with a binary search. Updates of one turn have similar lengths, so little has to move.
+  /// Insertion sort with a binary search. Updates that are queued together have similar lengths, so few entries move.
   void sort_part(uint32_t* part, uint32_t size) const {
     for (uint32_t i = 1; i < size; i++) {
       const uint32_t index = part[i];
@@ -304,7 +306,7 @@ class BroadcastLane {
     return low;
   }
 
-  /// Insertion sort: the list consists of two sorted runs, so little has to move.
+  /// Sorts positions_ by insertion sort. That is cheap here, because the array consists of two sorted runs.
   void sort_positions(uint32_t taken) {
     for (uint32_t i = 1; i < taken; i++) {
       const uint32_t value = positions_[i];

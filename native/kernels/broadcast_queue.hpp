@@ -174,7 +174,8 @@ class BroadcastQueue {
     return true;
   }
 
-  /// Frees space for this many entries at once, because an eviction is cheap only in a sorted lane.
+  /// Evicts until there is room for `entries` new entries. Eviction is cheap only in a sorted lane, and each insertion
+  /// leaves the lane unsorted. So all evictions are done here, before the first insertion.
   void evict_for(uint32_t entries) {
     const uint32_t keep = view_.capacity - std::min(entries, view_.capacity);
     if (view_.word(layout::header::live) <= keep) return;
@@ -202,7 +203,8 @@ class BroadcastQueue {
     std::memset(packet, 0, layout::queue_packet::stride);
     if (lead_length > 0 && (lead_length > capacity || uint64_t{lead_offset} + lead_length > view_.in_bytes)) return 0;
 
-    // Type byte and count, and the lead message's own length field.
+    // The framing of a compound message is its type byte and its count of parts. If the caller has supplied a message
+    // to go first in the packet (the lead message), that message needs a length field too.
     const int64_t framing = lead_length > 0 ? 2 + kPartOverhead : 2;
     int64_t limit =
         std::min(int64_t{request[layout::queue_request::limit / 4]}, capacity - int64_t{lead_length} - framing);
@@ -241,7 +243,8 @@ class BroadcastQueue {
     if (reserved > 0) membership_.choose(draft, limit, parts_max);
   }
 
-  /// Updates the credit of the user lane. Returns how many bytes of this packet to keep for it.
+  /// Returns how many bytes of this packet to reserve for user messages. With each packet, the user lane earns
+  /// `user_share` / 256 of `limit` as credit, which accumulates across packets.
   uint32_t reserve_for_user(uint32_t limit, uint32_t user_share) {
     uint32_t& credit = view_.word(layout::queue::userCredit);
     const uint32_t count = user_.count();
@@ -340,7 +343,8 @@ class BroadcastQueue {
     release(index);
   }
 
-  /// Reports the token of an entry that has left its lane, and frees the entry.
+  /// Frees an entry that has left its lane. If the caller gave the message a token, the token is appended to the
+  /// `finished` list, from which the caller learns that the message is no longer queued.
   void release(uint32_t index) {
     const QueueEntry entry = view_.entry(index);
     const uint32_t lane_number = entry.lane();

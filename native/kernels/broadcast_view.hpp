@@ -109,7 +109,8 @@ struct QueueView {
     heap = section(heap_bytes);
     in = section(in_bytes);
     out = section(out_bytes);
-    // The offsets above were cut to 32 bits. They are valid only when the total fits.
+    // The section offsets above were truncated to 32 bits, so they are valid only if `end`, the total size, is small
+    // enough that nothing was cut off.
     return end <= 0x7fffffff && end == word(layout::header::byteLength) && end <= size;
   }
 

@@ -51,8 +51,8 @@ class Delta {
   uint32_t capacity() const { return capacity_; }
   uint32_t block_bytes() const { return block_bytes_; }
 
-  /// Returns the number of slots that are done. first + count is at most capacity(), `budget` at most
-  /// block_bytes().
+  /// Encodes up to `count` of the listed member slots as one block, starting at list index `first`. Returns how many
+  /// slots it has processed. first + count must be at most capacity(), and `budget` at most block_bytes().
   uint32_t encode(const MemberTable& members, uint32_t first, uint32_t count, uint32_t budget) {
     using namespace layout;
     state_ = State{};
@@ -90,11 +90,11 @@ class Delta {
   static constexpr uint64_t kRowsMax = 1u << 21;
   static constexpr uint64_t kDictionaryMax = 1u << 16;
   static constexpr uint32_t kChecksumBytes = 4;
-  /// How many buckets the search for a string looks at. If it is not found there, the string is written
-  /// again: that costs bytes, but not time.
+  /// Maximum number of buckets that a dictionary lookup probes. A string that is not found within them is written out
+  /// in full again. So hash collisions make the block larger, but do not make encoding slow.
   static constexpr uint32_t kProbesMax = 8;
 
-  /// What has been written so far. A copy of it can undo a row.
+  /// How much of the block has been written. To undo a row, restore a copy of this struct taken before that row.
   struct State {
     uint32_t tops[layout::kDeltaColumns] = {};
     uint32_t dictionary_count = 0;
@@ -225,7 +225,7 @@ class Delta {
     return length;
   }
 
-  /// Writes head and columns into `out`. Without a row there is no block.
+  /// Writes the block's head and columns into `out`. If no row was added, it writes nothing and the length is 0.
   void finish() {
     using namespace layout;
     words_[delta::dictionaryCount / 4] = state_.dictionary_count;

@@ -109,7 +109,7 @@ class DeltaReader {
   static constexpr uint32_t kAbilities = layout::profile::port;
   static constexpr uint32_t kHead = layout::kDeltaColumns;
 
-  /// Zeroes what the previous call used, as index() and index_state() do.
+  /// Zeroes the records and scratch that the codec's previous call used, as PacketCodec::index() and index_state() do.
   void clear() {
     using namespace layout;
     const uint32_t used = std::min(codec_.word(codec::recordCount), codec_.record_capacity);
@@ -303,7 +303,8 @@ class DeltaReader {
 
   const CodecView codec_;
   uint8_t* const base_;
-  /// Written and read only during one read(). The content of an entry was checked when it was written.
+  /// The strings of the current block. Each read() fills it anew and validates each entry as it adds it, so entries
+  /// need no check when they are used.
   DeltaEntry* const dictionary_;
   const uint32_t dictionary_capacity_;
   uint32_t dictionary_count_ = 0;

@@ -62,7 +62,8 @@ class Digest {
   /// than the arena can hold.
   int32_t hash_table(const MemberTable& members, uint32_t rows_max = 0xffffffffu) {
     using namespace layout;
-    // Local copies of pointers and sizes. They tell the compiler that the stores below do not change them.
+    // Copy pointers and sizes into locals. The compiler then knows that the stores below cannot change them, and need
+    // not reload them for each row.
     const MemberRows rows = members.rows();
     Interner names = members.names();
     Interner profiles = members.profiles();
@@ -111,7 +112,8 @@ class Digest {
     return count;
   }
 
-  /// `cells` is a multiple of 4, at most cell_capacity(); `out` has space for them.
+  /// Writes a sketch of our table, with `cells` cells, to `out`. `cells` must be a multiple of 4 and at most
+  /// cell_capacity(), and `out` must have space for that many cells.
   void sketch(uint32_t cells, uint8_t* out) {
     fill_own(cells);
     for (uint32_t i = 0; i < cells; i++)
@@ -246,8 +248,8 @@ class Digest {
     }
   }
 
-  /// Finds cells with a single item and removes this item from its other cells, until there are none left.
-  /// Returns the number of items, or -1 when there are too many.
+  /// Decodes the sketch: finds a cell that holds a single item, removes that item from all its cells, and repeats until
+  /// no such cell is left. Returns the number of items found, or -1 when there are too many.
   int32_t peel_all(uint32_t cells) {
     const uint32_t limit = std::min(cells, name_capacity_);
     const uint32_t quarter = cells / 4;

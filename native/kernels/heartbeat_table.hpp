@@ -1,5 +1,6 @@
-// Sends and recognises the heartbeats of one member, or of thousands. TypeScript writes the rows;
-// src/transport/heartbeat-table.ts describes them and is the twin.
+// Sends and recognises the heartbeats of one member, or of thousands. The table has one row per member, which
+// TypeScript fills in. src/transport/heartbeat-table.ts describes the rows, and implements the same logic in
+// TypeScript.
 #pragma once
 
 #include <algorithm>
@@ -141,8 +142,8 @@ class HeartbeatTable {
     add(row_at(row) + heartbeat_row::ack_bytes, static_cast<double>(ack_bytes));
   }
 
-  /// Calls send(row, datagram) for each heartbeat that is due, and plans the next call. Returns true when an
-  /// expected heartbeat is overdue, or when this call is late.
+  /// Calls send(row, datagram) for each heartbeat that is due, and records when tend() must run next. Returns true (an
+  /// alarm) when an incoming heartbeat is overdue, or when this call itself is at least `late_ms` later than planned.
   template <typename Send>
   bool tend(double now_ms, Send&& send) {
     const double planned_ms = get(heartbeat_header::wake_ms);
@@ -194,11 +195,12 @@ class HeartbeatTable {
   Datagram next_heartbeat(uint32_t row, double now_ms) {
     const size_t at = row_at(row);
     const double every_ms = get(at + heartbeat_row::every_ms);
-    // Keep the row's phase. Otherwise all rows would send at the same moment after a pause.
+    // Schedule the next heartbeat a whole number of periods after the one that was due, not one period from now.
+    // Otherwise all rows would send at the same moment after a pause.
     const double due_ms = get(send_at(row));
     const double periods = (now_ms - due_ms) / every_ms;
-    // Round down to whole periods. A double of 2^53 or more is an integer already. NaN fails the comparison, so it is
-    // never cast either.
+    // Round down to whole periods by casting to an integer. The range check avoids an undefined cast: it excludes NaN,
+    // and values of 2^53 or more, which are whole numbers already.
     const double missed =
         periods >= 0 && periods < 0x1p53 ? static_cast<double>(static_cast<uint64_t>(periods)) : periods;
     set(send_at(row), due_ms + (missed + 1) * every_ms);

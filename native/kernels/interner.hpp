@@ -96,7 +96,7 @@ class Interner {
     return {hash, search(bytes.data(), static_cast<uint32_t>(bytes.size()), hash)};
   }
 
-  /// The first id that a search for this hash looks at. It is usually the right one.
+  /// Returns the first id in the bucket of this hash. It is usually the id that a search for the hash will find.
   uint32_t first_id(uint32_t hash) const { return buckets_[hash & mask_]; }
 
   /// These prefetch the memory that a search reads, in this order: the bucket, its entry, and the entry's bytes.
@@ -194,7 +194,8 @@ class Interner {
     std::memcpy(&known, words_ + interner::hashKey / 4, sizeof known);
     if (epoch != 0 && known == key) return;
     std::memcpy(words_ + interner::hashKey / 4, &key, sizeof key);
-    // The epoch wraps around after 2^32 keys. By then all hashes that were cached in the first epochs have been
+    // A cached hash counts as valid while its epoch equals the current one, so a new epoch invalidates all of them. The
+    // epoch wraps around after 2^32 key changes. By then all hashes that were cached in the first epochs have been
     // replaced.
     epoch = epoch == 0xffffffffu ? 1 : epoch + 1;
   }

@@ -9,7 +9,8 @@ namespace hearsay {
 
 enum class LzwResult : uint8_t { ok, corrupt, oversized };
 
-/// Decoder. Every string of its table is a part of the output, so an entry is an offset and a length.
+/// The decoder. Every string in its code table already occurs in the output, so a table entry stores only an offset
+/// into the output and a length.
 class LzwDecoder {
  public:
   /// Decodes `source` into `out`. `written` counts the bytes in `out`, even when decoding fails.
@@ -179,7 +180,7 @@ class LzwEncoder {
     return true;
   }
 
-  /// Assigns the next code. Starts again when all codes are used.
+  /// Assigns the next code. When all codes are used, it emits the clear code, resets the table and sets `cleared`.
   bool advance(bool& cleared) {
     high_++;
     if (high_ == (1u << width_)) width_++;

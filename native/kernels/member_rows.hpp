@@ -125,7 +125,8 @@ class MemberRows {
   bool begin() {
     std::atomic_ref<uint32_t> seq(words_[layout::header::seq / 4]);
     if ((seq.load(std::memory_order_relaxed) & 1) != 0) return false;
-    // Sequentially consistent, like the lock of the twin: no later write may be visible before it.
+    // Use sequential consistency, as the TypeScript implementation does, so that a reader never sees one of the
+    // following writes before it sees the odd counter.
     seq.fetch_add(1, std::memory_order_seq_cst);
     std::atomic_thread_fence(std::memory_order_release);
     return true;
@@ -175,8 +176,8 @@ class MemberRows {
     return (free != 0 && free <= capacity_) || (word(layout::table::rowTop) < capacity_ && live() < capacity_);
   }
 
-  /// Makes a row at a random position of the probe list: dead, with incarnation 0 and without a time. Call
-  /// has_row() first.
+  /// Creates a row, and inserts it at a random position of the probe list. The row starts as dead, with incarnation 0
+  /// and status_since_ms = -1 (never). Call has_row() first.
   uint32_t create(uint32_t name_id, uint32_t profile_id, uint32_t ring_position) {
     uint32_t& free = word(layout::table::freeRow);
     uint32_t& top = word(layout::table::rowTop);
@@ -209,8 +210,8 @@ class MemberRows {
     return slot;
   }
 
-  /// Removes the member at a position; the last one of the list moves there. The caller has to release the
-  /// references to name and profile.
+  /// Removes the member at this position of the probe list, and moves the list's last member into the gap. The caller
+  /// must release the removed member's references to its name and profile.
   void remove(uint32_t position) {
     const uint32_t slot = slot_at(position);
     Row& at = rows_[slot];

@@ -39,7 +39,7 @@ class MemberTable {
   Interner& names() const { return *names_; }
   Interner& profiles() const { return *profiles_; }
 
-  /// Applies records [first, first + count) and returns how many are done. The caller has checked the range
+  /// Applies records [first, first + count) and returns how many it has processed. The caller has checked the range
   /// against view.capacity().
   uint32_t merge(double now_ms, const RecordView& view, uint32_t first, uint32_t count, uint32_t flags) {
     const bool began = rows_.begin();
@@ -126,14 +126,14 @@ class MemberTable {
     rows_.word(layout::table::outCount) = 0;
     if (!rows_.is_used(slot) || rows_.is_self(slot)) return 0;
     const bool began = rows_.begin();
-    // No rebroadcast: the member itself sends this to every peer that it contacts.
+    // The last argument, 0, means no rebroadcast: the member itself sends its flags to every peer that it contacts.
     const bool changed = update_ext(slot, ext, rows_.row(slot).incarnation, layout::kNoRecord, 0);
     rows_.end(began);
     return changed ? 1 : 0;
   }
 
-  /// Encodes the message that gossips an entry of the change list, and returns its length. Returns 0 when `capacity`
-  /// may not be enough, or when the record of an accusation is gone.
+  /// Encodes the gossip message for an entry of the change list, and returns its length. Returns 0 when `capacity` may
+  /// be too small. Also returns 0 for a suspect or dead message whose original record is not in `records`.
   uint32_t encode_update(const RecordView& records, const Change& change, uint8_t* out, uint32_t capacity) const {
     using namespace layout;
     constexpr uint32_t kFixedBytes = 128;
@@ -172,7 +172,7 @@ class MemberTable {
 
  private:
   static constexpr uint32_t kNothing = 255;
-  /// So many records are looked up before the first of them is applied.
+  /// The number of records whose names look_ahead() looks up together, before any of them is applied.
   static constexpr uint32_t kAhead = 16;
   static constexpr uint32_t kPlus = 1;
   static constexpr uint32_t kMinus = 0xffffffffu;
@@ -250,7 +250,7 @@ class MemberTable {
     return read_start(view.bytes(record.from_offset, record.from_length));
   }
 
-  /// Makes the draft from a record for which has_profile() is true.
+  /// Builds the member's profile in draft_ from a record. has_profile() must be true for the record.
   void compose(const RecordView& view, const Record& record) {
     draft_.compose(layers_in(record), start_in(view, record), record.vsn, record.vsn_length, port_of(record),
                    view.bytes(record.ip_offset, record.ip_length), view.bytes(record.data_offset, record.data_length));
@@ -292,7 +292,7 @@ class MemberTable {
     // A record has at most one effect, so space for one change is enough.
     if (rows_.is_out_full()) return need::out;
     const auto name = view.bytes(record.name_offset, record.name_length);
-    // A record before this one may have brought the same new name.
+    // look_ahead() may have missed the name, if an earlier record of this batch has added it since.
     if (found.id == 0) found = names_->find(name, found.hash);
     const uint32_t slot = rows_.slot_of(found.id);
     const bool has_accuser = record.kind == message::dead && view.is_inside(record.from_offset, record.from_length);
@@ -307,8 +307,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// True when the draft's member has a compatible protocol version. memberlist refuses every list that
-  /// contains an incompatible member.
+  /// True when the profile in draft_ has protocol versions that are compatible with ours. This matters because
+  /// memberlist refuses a whole member list if one member in it is incompatible.
   bool is_compatible_with_us() const {
     const uint32_t self_slot = rows_.word(layout::table::selfSlot);
     return self_slot == 0 || draft_.is_compatible_with(Profile(profiles_->bytes(rows_.row(self_slot - 1).profile_id)));
@@ -356,13 +356,15 @@ class MemberTable {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
         return need::none;
       }
-      // Only a member without capability flags may move without a higher incarnation. A hearsay process must exceed the
-      // incarnation of its previous process, so that late accusations of that process do not apply to it.
+      // Only a member without capability flags (ext == 0) may change its address without a higher incarnation. A
+      // hearsay process must exceed its predecessor's incarnation, so that late accusations against the predecessor
+      // miss it.
       if (record.ext == 0) update_flags |= update_flag::address_update;
       flags |= change_flag::addressChanged;
     }
 
-    // 6, 7, 9. The limit on incarnation leaps applies neither to an unknown member nor to our own bootstrap record.
+    // Steps 6, 7 and 9. counted_incarnation() limits how far one update may raise an incarnation. That limit applies
+    // neither to an unknown member nor to our own bootstrap record.
     const bool is_trusted = is_created || is_bootstrap;
     const uint32_t incarnation = is_trusted ? record.number : counted_incarnation(known_incarnation, record.number);
     const bool is_leap = incarnation != record.number;
@@ -413,9 +415,9 @@ class MemberTable {
     return need::none;
   }
 
-  /// Takes new details from an alive message whose incarnation we already know. These are newer capability flags, or
-  /// layers and a start time that we lack because the member that relayed to us did not pass them on. Only a change of
-  /// flags is gossiped. Returns need::none, or what is missing.
+  /// Takes new details from an alive message whose incarnation we already know. The details are newer capability flags,
+  /// or layers and a start time that an earlier, relayed message had lost. Only a change of flags is gossiped. Returns
+  /// need::none, or the need:: code that says why it failed.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);
@@ -440,8 +442,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// Gives the row the profile of the draft. Returns need::none, or what is missing; then nothing has
-  /// changed.
+  /// Stores draft_ as the row's profile, and returns need::none. On failure it changes nothing, and returns the need::
+  /// code that says why.
   uint32_t set_profile(Row& row) {
     using namespace layout;
     const auto bytes = draft_.bytes();
@@ -455,8 +457,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// Creates a row for an unknown name and sets `slot`. On failure it returns what is missing, and has changed nothing
-  /// but the order of the interners' free ids.
+  /// Creates a row for an unknown name and sets `slot`. On failure it returns the need:: code that says why, and has
+  /// changed nothing but the order of the interners' free ids.
   uint32_t create_row(std::span<const uint8_t> name, Interner::Found found, uint32_t& slot) {
     using namespace layout;
     if (!rows_.has_row()) return need::rows;
@@ -464,7 +466,7 @@ class MemberTable {
     if (profile_id == 0) return need::profiles;
     if (profile_id == kCrowded) return need::refusal;
     const uint32_t name_id = names_->intern(name, found);
-    // The interner may be shared with other tables. Then it can be larger than our index by name.
+    // The name interner may be shared with other tables, so it can return an id beyond the end of our index by name.
     if (name_id == 0 || name_id >= rows_.name_capacity()) {
       names_->release(name_id);
       profiles_->release(profile_id);
@@ -534,7 +536,8 @@ class MemberTable {
     if (!ext_supersedes(row.ext, row.incarnation, ext, incarnation)) return false;
     const uint32_t changed = (ext ^ row.ext) & ((1U << ext::sequenceShift) - 1);
     if ((changed & ext::stalled) != 0) flags |= change_flag::stallChanged;
-    // Do not gossip a change of the pause level alone: only the ring neighbours that watch the member need it.
+    // Do not gossip a change of only the pause level (how long the member's process occasionally pauses, §24.7). Only
+    // the ring neighbours that watch the member need it.
     if ((ext & ext::fast) != 0 && changed != 0 && (changed & ((1U << ext::pauseShift) - 1)) == 0) flags = 0;
     rows_.tally(row, kMinus);
     row.ext = ext;

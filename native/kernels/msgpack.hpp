@@ -33,7 +33,7 @@ class Reader {
   /// The content of the last text or byte field: its offset, and its number of bytes.
   uint32_t start() const { return start_; }
   uint32_t length() const { return length_; }
-  /// True when the last byte field was a list of integers. Then its content has to be unpacked.
+  /// True when the last byte field was encoded as a list of integers. Its content must then be read with unpack().
   bool listed() const { return listed_; }
 
   bool fail(uint32_t status) {
@@ -135,7 +135,7 @@ class Reader {
     return true;
   }
 
-  /// A 64-bit signed integer. Returns `other` for values outside 0..max; nil is 0.
+  /// Reads a 64-bit signed integer into `value`. A number outside 0..max is stored as `other`, and nil as 0.
   bool read_state(uint32_t max, uint32_t other, uint32_t& value) {
     value = 0;
     Integer integer;
@@ -157,7 +157,7 @@ class Reader {
     return head == 0xc2 || head == 0xc0 || head == 0 ? true : fail(layout::reject::malformed);
   }
 
-  /// Skips one value of any type and depth. It counts values and does not recurse.
+  /// Skips one value of any type and depth. Instead of recursing, it counts the nested values that are left to skip.
   bool skip() {
     uint64_t left = 1;
     while (left > 0) {

@@ -23,7 +23,7 @@ class SizeSink {
   uint64_t size_ = 0;
 };
 
-/// Writes bytes. A SizeSink has counted them before, so there is enough space.
+/// Writes bytes without a bounds check. The caller must have made sure that they fit, for example with a SizeSink.
 class ByteSink {
  public:
   explicit ByteSink(uint8_t* to) : to_(to) {}

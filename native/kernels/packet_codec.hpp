@@ -48,8 +48,8 @@ class PacketCodec {
   uint32_t packet_capacity() const { return packet_capacity_; }
   uint32_t inbox_bytes() const { return inbox_bytes_; }
 
-  /// Reads the datagrams [first, count) as far as there is space. Returns the number of records. `count` is at
-  /// most packet_capacity().
+  /// Decodes the datagrams [first, count) into records, and stops early when it runs out of space. Returns the number
+  /// of records. `count` must be at most packet_capacity().
   uint32_t index(uint32_t count, uint32_t first = 0) {
     using namespace layout;
     begin();
@@ -240,7 +240,7 @@ class PacketCodec {
     std::size_t written = 0;
     const LzwResult result =
         lzw_decoder_.decode(base_ + decoder_.buf_offset, decoder_.buf_length, base_ + start, capacity, written);
-    // Needed even after a failure: take_back then zeroes what was written.
+    // Advance scratch_top even if decoding has failed, because take_back() zeroes the scratch only up to scratch_top.
     decoder_.scratch_top = start + static_cast<uint32_t>(written);
     if (result != LzwResult::ok) return result == LzwResult::oversized ? reject::oversized : reject::lzwCorrupt;
     return dispatch(start, decoder_.scratch_top, depth, in_compound);

@@ -52,7 +52,8 @@ struct Profile {
     port = (uint32_t{bytes[profile::port]} << 8) | bytes[profile::port + 1];
   }
 
-  // These are methods and not fields, because they are seldom needed and would slow down every use.
+  // The following values are computed on demand. They are seldom needed, and as fields they would have to be filled in
+  // each time a Profile is constructed.
 
   /// Layers and versions.
   std::span<const uint8_t> abilities() const {
@@ -94,7 +95,7 @@ class ProfileDraft {
     set_details(layers, start_ms);
   }
 
-  /// Makes a copy of a known profile with other layers and another start.
+  /// Makes this draft a copy of the profile `known`, with its layers and start time replaced by the given ones.
   void compose_from(std::span<const uint8_t> known, uint32_t layers, uint64_t start_ms) {
     const std::size_t end = known.size() - Profile(known).start.size();
     meta_end_ = static_cast<uint32_t>(std::min(end, sizeof bytes_ - layout::kStartBytes));

@@ -18,7 +18,8 @@ static_assert(std::endian::native == std::endian::little, "arenas are little-end
 
 class RecordDecoder {
  public:
-  /// Absolute end of the used scratch. Byte fields that were written as lists are unpacked there.
+  /// The end of the used part of the scratch section, as an offset into the arena. Byte fields that were encoded as
+  /// lists of integers are unpacked at this offset.
   uint32_t scratch_top = 0;
   /// Where the last body ended.
   uint32_t pos = 0;
@@ -32,9 +33,9 @@ class RecordDecoder {
     scratch_end_ = scratch_end;
   }
 
-  /// Reads the body of a message of `kind` at [at, end) into `target`, a record of RECORD.stride bytes. The
-  /// record must be zero except for kind and packet number. Returns 0 or a REJECT code; then the record
-  /// contains garbage.
+  /// Reads the body of a message of `kind` at [at, end) into `target`, a record of RECORD.stride bytes. The record must
+  /// be zero except for kind and packet number. Returns 0 on success. On failure it returns a REJECT code, and the
+  /// record contains garbage.
   uint32_t decode(uint32_t kind, uint32_t at, uint32_t end, uint8_t* target) {
     CommonForm common(base_, at, end);
     if (common.read(kind, target)) {
@@ -93,7 +94,8 @@ class RecordDecoder {
     digest,
   };
 
-  /// The fields of a kind in declaration order, which is the order of the list form (§3.2), and as a set.
+  /// The fields of one kind of message. `fields` lists them in declaration order, which is also their order when the
+  /// message is encoded as a list (§3.2). `mask` has a bit for each field of that kind.
   struct Order {
     uint32_t mask;
     uint32_t count;

@@ -1,5 +1,5 @@
-// What a living member adds to the digests of the member table. The specification is src/util/ring.ts and
-// src/kernels/arenas/state-hash.ts.
+// Computes the values that each living member contributes to the digests of the member table. The specification is
+// src/util/ring.ts and src/kernels/arenas/state-hash.ts.
 #pragma once
 
 #include <cstdint>

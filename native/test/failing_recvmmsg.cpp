@@ -1,7 +1,6 @@
-// Makes every second recvmmsg() fail when it is preloaded into a process (LD_PRELOAD). The errors are those
-// that ICMP messages cause on a UDP socket. And there is always one more message in the error queue of a
-// socket, as when they come faster than they are read. The kernel does this only for real ICMP messages, and
-// only root can send those.
+// Simulates a flood of ICMP errors when it is preloaded into a process (LD_PRELOAD). Every second recvmmsg() fails with
+// an error that ICMP messages cause on a UDP socket. Also, a socket's error queue never becomes empty, as if the
+// messages arrived faster than they are read. A simulation is needed because only root can send real ICMP errors.
 #include <time.h>  // <linux/errqueue.h> needs it before
 
 #include <dlfcn.h>

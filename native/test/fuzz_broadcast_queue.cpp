@@ -94,7 +94,7 @@ class Fixture {
       set(at + queue_item::length, (style & 3) == 0 ? input.u16() % 2100 : input.u8());
       set(at + queue_item::token, input.u8());
       set(at + queue_item::prefix, input.u8() % 8);
-      // The upper half says how often the message counts as sent already.
+      // The upper 16 bits of the `lane` word hold the message's initial transmit count.
       const uint32_t transmits = (style & 0x18) == 0 ? input.u16() : 0;
       set(at + queue_item::lane, ((style & 0x80) != 0 ? 1 : (style & 4) >> 2) | transmits << 16);
     }
@@ -134,7 +134,8 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   fixture.run(Input(bytes, length));
 }
 
-/// A quarter of the inputs contain no damage, so that the counts are checked to the end.
+/// Removes all damage operations (byte % 8 == 7) from a quarter of the inputs. The queue's counts can be checked only
+/// while the arena is intact, and these inputs keep it intact to the end.
 fuzz::Bytes mutate(fuzz::Random& random, const std::vector<fuzz::Bytes>& corpus) {
   fuzz::Bytes bytes = fuzz::mutated(random, corpus);
   if (random.below(4) == 0) {

@@ -27,7 +27,7 @@ class Fixture {
     require(!kernel_.attach(memory_.data(), memory_.size() - 8), "attached to a short arena");
     require(kernel_.attach(memory_.data(), memory_.size()), "did not attach");
     is_damaged_ = false;
-    // Half of the inputs consist only of blocks, because blocks come from the network.
+    // Half of the inputs test only the decoder, because the blocks that it reads come from the network.
     if ((input.u8() & 1) != 0) {
       for (int steps = 0; steps < 16 && !input.done(); steps++) decode(written(input), true);
       return;
@@ -152,7 +152,8 @@ class Fixture {
     const uint32_t rows = 1 + input.u8() % 8;
     for (uint32_t i = 0; i < rows; i++) {
       uint32_t flags = input.u8();
-      // The first row cannot repeat anything, and a member that is not alive has only a name.
+      // Keep the flags valid most of the time. The first row has no previous row, so it must not set a `same*` flag. A
+      // row of a member that is not alive must have no flags except its status.
       if (ip_length == 0 && !chance())
         flags &= ~(delta_flag::sameIp | delta_flag::samePort | delta_flag::sameAbilities);
       if ((flags & 16) != 0 && !chance()) flags &= ~delta_flag::status;
@@ -213,7 +214,7 @@ class Fixture {
     to.insert(to.end(), length, static_cast<uint8_t>(style));
   }
 
-  /// Decodes as the binding does. `seal` corrects the checksum.
+  /// Decodes a block as the binding does. With `seal`, it first gives the block a correct checksum.
   int32_t decode(Bytes block, bool seal) {
     using namespace layout;
     if (seal && block.size() > 4) {

@@ -13,7 +13,7 @@ using fuzz::require;
 
 constexpr uint32_t kCells = 48;
 constexpr uint32_t kRanges = 16;
-/// Fewer rows and names than the table has, so that both limits are reached.
+/// The digest gets room for fewer rows and names than the member table can hold, so that fuzzing reaches both limits.
 constexpr uint32_t kRows = 10;
 constexpr uint32_t kNames = 5;
 constexpr uint32_t kLookup = 16;
@@ -43,7 +43,8 @@ class Fixture {
         const int32_t items = kernel_.hash_table(members_.table);
         if (is_damaged_) break;
         require(items <= static_cast<int32_t>(kRows), "more items than there is room for");
-        // A damaged table can also claim fewer rows than it uses. Then it is refused even if there is space.
+        // A table that is too large must always be refused. The converse is checked only for an intact table, because a
+        // damaged one may claim fewer rows than it uses, and then be refused although it seems to fit.
         const bool is_too_large = members_.rows.get(table::rowTop) > kRows;
         require(items < 0 || !is_too_large, "hashed a table that is too large");
         if (members_.is_damaged) break;
@@ -65,7 +66,8 @@ class Fixture {
       case 4: {
         const uint32_t cells = 4 * (1 + input.u8() % (kCells / 4));
         if (cells > kernel_.cell_capacity()) break;
-        // The input is often shorter than that. With an empty sketch all our items differ.
+        // The input often has too few bytes for the sketch, so resize() pads it with zeros. Compared with an all-zero
+        // sketch, all our items differ.
         Bytes sketch = input.take(input.u8() * kDigestCellBytes);
         sketch.resize(cells * kDigestCellBytes);
         match(kernel_.peel(cells, sketch.data()));
@@ -93,7 +95,7 @@ class Fixture {
     if (!is_damaged_) require(found == 0, "we differ from ourselves");
   }
 
-  /// Uses our sketch with a few changed bytes: a nearly correct sketch is the hardest.
+  /// Decodes our own sketch after changing a few of its bytes, because a nearly correct sketch is the hardest case.
   void their_items(Input& input) {
     const uint32_t cells = 4 * (1 + input.u8() % (kCells / 4));
     if (cells > kernel_.cell_capacity()) return;

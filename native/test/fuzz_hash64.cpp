@@ -28,7 +28,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   const Bytes value = input.take(size);
   check_value(value, seed);
   check_value(value, seed << 32 | seed);
-  // Lengths near the ends of a block, which random inputs would seldom have.
+  // Sometimes repeat the value to up to 6,000 bytes. Random inputs alone would seldom end near a block boundary.
   if (!value.empty() && (seed & 7) == 0) {
     Bytes tiled(1 + size % 6000);
     for (std::size_t i = 0; i < tiled.size(); i++) tiled[i] = static_cast<uint8_t>(value[i % value.size()] + (i >> 6));

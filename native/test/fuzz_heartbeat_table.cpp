@@ -1,5 +1,5 @@
-// Fuzz target of the heartbeat table. Whatever its memory holds, it stays inside that memory, and takes only a
-// datagram that equals a stored one.
+// Fuzz target of the heartbeat table. Whatever the table's memory contains, no access may leave that memory, and take()
+// may accept a datagram only if it equals a stored one.
 
 #include "../kernels/heartbeat_table.hpp"
 #include "fuzz.hpp"

@@ -11,7 +11,8 @@ using namespace hearsay;
 using fuzz::Bytes;
 using fuzz::require;
 
-/// Decodes `packed` back to `bytes`. Exactly enough space must suffice; one byte less must be oversized.
+/// Compresses `bytes` and decodes the result again. Decoding must succeed with a buffer of exactly the original size,
+/// and must report `oversized` with a buffer that is one byte smaller.
 void check_round_trip(LzwDecoder& decoder, LzwEncoder& encoder, const Bytes& bytes) {
   Bytes packed(bytes.size() + bytes.size() / 2 + bytes.size() / 1024 + 16);
   const int64_t size = encoder.encode(bytes.data(), bytes.size(), packed.data(), packed.size());
@@ -37,7 +38,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   static const auto decoder = std::make_unique<LzwDecoder>();
   static const auto encoder = std::make_unique<LzwEncoder>();
   if (length == 0) return;
-  // The first byte chooses the size of the output, and what is done.
+  // The input's first byte selects the size of the output buffer, and which of the checks below run.
   const uint32_t choice = bytes[0];
   const std::size_t capacity = choice < 8 ? choice : std::size_t{choice} * choice / 4;
   Bytes plain(capacity);

@@ -13,7 +13,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   fuzz::Input input(bytes, length);
   std::vector<uint32_t> fields((input.u8() % 8) * layout::map_record::words);
   Bytes message = input.take(input.u16() % 1024);
-  // Small numbers are valid lengths and writers far more often than random ones.
+  // Sometimes reduce all bytes to 0..2, because small numbers are far more often valid as lengths and writer numbers.
   if (fields.size() < 6 * layout::map_record::words)
     for (uint8_t& byte : message) byte %= 3;
   const int32_t end = kernels::MapRecordReader(message, 0).index(fields);

@@ -216,7 +216,7 @@ class Members {
     if (!is_damaged) check();
   }
 
-  /// What must be true while nobody else writes to the arenas.
+  /// Checks the table's invariants. They hold only as long as no arena has been damaged.
   void check() const {
     using namespace layout;
     const uint32_t live = rows.get(header::live);
@@ -245,8 +245,8 @@ class Members {
 
   double now_ms() const { return now_ms_; }
 
-  /// Damages an arena, and sometimes attaches to it again. That is refused, or everything still has to
-  /// survive.
+  /// Damages an arena, and sometimes attaches the kernels again. A kernel may refuse the damaged arena. If it accepts
+  /// the arena, it must survive all later calls.
   void hurt(Memory& memory, Input& input) {
     memory.damage(input);
     is_damaged = true;
@@ -263,8 +263,8 @@ class Members {
     if (!view.attach(codec.memory.data(), codec.memory.size())) return;
     count = std::min(count, view.capacity());
     uint32_t first = 0;
-    // Empties the list of changes and continues, as the engine does. Nothing grows here, so any other need
-    // ends the loop.
+    // merge() stops early when its list of changes is full (need::out). Then call it again for the remaining records,
+    // as the engine does. Any other need:: code ends the loop, because this fixture never enlarges an arena.
     for (;;) {
       const uint32_t used = table.merge(now_ms_, view, first, count - first, flags);
       require(used <= count - first, "used more records than there are");

@@ -12,8 +12,8 @@ import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request }
 
 /**
  * How long a handoff waits for an alarm's handler before it aborts the handler, ms. Aborting is harmless: no caller
- * waits for the result, and the alarm runs again at the next owner. The time is short to meet a recovery target: a host
- * must have its shards back within 5 s, and a hung probe of its store can take 4 s of those.
+ * waits for the result, and the alarm runs again at the next owner. The wait is short because a host must have its
+ * shards back within 5 s after a store outage ends, and a hung probe of the store can already take 4 s of those.
  */
 const ALARM_GRACE_MS = 500;
 
@@ -70,8 +70,8 @@ export class ActorShard {
     const refusal = this.#refusalOf(mailbox, key, request);
     if (refusal) return answerOf(refusal);
     const running = this.#run(mailbox, key, request);
-    // Without a store, most calls complete synchronously and have ended by now. Their mailbox is empty, so it need not
-    // be added to the map.
+    // Without a store, most calls complete synchronously inside #run() above. The mailbox is then empty again, so it
+    // need not be added to #mailboxes.
     if (mailbox.size === 0) return mailbox.answer ?? running;
     if (!known) this.#mailboxes.set(key, mailbox);
     return running;
@@ -83,8 +83,8 @@ export class ActorShard {
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
-      // Look `interrupt` up only when the grace time ends, because an alarm that is still reading its state has none
-      // yet.
+      // Read `mailbox.interrupt` when the timer fires, not now. It is not set yet if the alarm's run is still loading
+      // its state.
       const { run } = mailbox;
       if (run && this.#alarms && !this.#isClosed)
         this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.run === run && mailbox.interrupt?.());
@@ -152,8 +152,9 @@ export class ActorShard {
       outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
       // The shard has closed and aborted the handler, so do not count this as a failure of the handler.
       if (outcome.failure && this.#isClosed) throw MOVED;
-      // Also write when the alarm's actor does not exist, because that write deletes the orphaned alarm. A host without
-      // alarm support leaves such an alarm behind when it deletes an actor.
+      // Write if the state has changed. Also write if an alarm has fired for an actor that does not exist, because that
+      // write deletes the orphaned alarm. Such an alarm is left behind when a host without alarm support deletes an
+      // actor.
       if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {

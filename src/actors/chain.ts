@@ -6,7 +6,10 @@ import type { Run } from './run.ts';
 import type { Frame } from './wire.ts';
 
 const NONE: readonly Frame[] = [];
-/** AsyncLocalStorage slows all promises of a process from its first use on, so synchronous methods avoid it. */
+/**
+ * Holds the current run across `await`. Its first use slows down all promises of the process from then on, so
+ * synchronous methods are run without it.
+ */
 const storage = new AsyncLocalStorage<Run>();
 /** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
@@ -28,15 +31,16 @@ export function currentChain(): readonly Frame[] {
  */
 export function outputGate(): Promise<unknown> | undefined {
   const run = synchronous ?? storage.getStore();
-  // An untracked run that hangs beyond its timeout must not hold up all calls of the process.
+  // Forget the untracked runs that are over. Otherwise a method that hangs beyond its timeout would hold up all calls
+  // of the process.
   for (const one of untracked) if (one.isOver) untracked.delete(one);
   if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
 /**
- * Runs `call`, which invokes `method`, so that the calls it makes are attributed to `run`. An alarm is always tracked,
- * because an untracked run would hold up unrelated calls.
+ * Runs `call`, which invokes `method`, so that the method's outgoing calls are attributed to `run`. An alarm's handler
+ * always runs inside AsyncLocalStorage, because a run in `untracked` would hold up unrelated calls.
  */
 export function runInScope(run: Run, method: object, isAlarm: boolean, call: () => unknown): unknown {
   const isAsync = isAlarm || returnsPromise.has(method) || Symbol.toStringTag in method;

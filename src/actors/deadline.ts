@@ -1,6 +1,6 @@
 import type { ShardClock } from '../index.ts';
 
-/** No further operation starts while this many are overdue and unsettled. */
+/** No further operation starts while this many operations have timed out but are still running. */
 export const OVERDUE_MAX = 1024;
 
 /** Limits the time of operations that cannot be cancelled, and how many of them may pile up. */
@@ -19,7 +19,10 @@ export class Deadline {
     return this.#overdue >= OVERDUE_MAX;
   }
 
-  /** Rejects after the limit. The operation goes on, and its outcome is ignored. */
+  /**
+   * Settles like `operation`, or rejects at the time limit. The operation then keeps running, and its outcome is
+   * ignored.
+   */
   within<T>(what: string, operation: PromiseLike<T>, onOverdue?: (error: Error) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       let isOverdue = false;

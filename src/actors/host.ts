@@ -61,7 +61,8 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
       return shard;
     },
   };
-  // With the hooks, `data` is a string or ALARM, and the answer may be REDIRECT.
+  // The casts are needed because ACTOR_HOOKS (src/util/actor-hooks.ts) changes the types of a shard's calls: `data` is
+  // a string or ALARM, and the answer may be the symbol REDIRECT.
   const answer = (shard: ActorShard, { key, data }: { readonly key: string; readonly data: unknown }) =>
     shard.answer(key, data === ALARM ? ALARM : decodeRequest(data as string)) as string | Promise<string>;
   const storage: Storage = store ? withStore(host, store, process) : inMemory(host);

@@ -34,9 +34,12 @@ export type {
 
 /** The actors of one name. */
 export interface Actors<Methods> {
-  /** The shards that hold them, for `ready()`, `settled()`, `status()` and `drain()`. */
+  /** The shards that hold these actors. Use it to call `ready()`, `settled()`, `status()` and `drain()`. */
   readonly shards: Shards;
-  /** The stub of an actor. Any string of up to 1,024 characters is a key. It makes no call by itself. */
+  /**
+   * Returns the stub through which an actor's methods are called. `key` is any string of up to 1,024 characters.
+   * Getting a stub sends nothing.
+   */
   get(key: string, options?: ActorCallOptions): ActorStub<Methods>;
 }
 

@@ -9,7 +9,7 @@ import type { Run } from './run.ts';
 import type { StoredActor } from './store.ts';
 import { ACTOR_BYTES_MAX, ALARM, encodeResult, Refusal, type Request } from './wire.ts';
 
-/** A failed alarm runs again after a pause that doubles in this range, ms. */
+/** A failed alarm runs again after RETRY_MIN_MS. The pause doubles with each failure, up to RETRY_MAX_MS. */
 const RETRY_MIN_MS = 1000;
 const RETRY_MAX_MS = 300_000;
 const NO_RESULT = encodeResult(undefined);
@@ -37,7 +37,7 @@ export function invoke(invocation: Invocation, stored: StoredActor | undefined):
   return apply(invocation, host.definition.methods.get(request.method) as Method, request.args, stored);
 }
 
-/** Runs the handler if the alarm is due. The effect of a failure is that the alarm is postponed. */
+/** Runs the handler if the alarm is due. If the handler fails, the returned Effect postpones the alarm for a retry. */
 export async function invokeAlarm(invocation: Invocation, stored: StoredActor | undefined): Promise<Effect> {
   const { host } = invocation;
   if (!stored?.alarm || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };

@@ -5,7 +5,7 @@ import type { Session, States } from './states.ts';
 import { earliest, type NextAlarm, type StoredActor } from './store.ts';
 import { Refusal } from './wire.ts';
 
-/** The states of a shard without a store. They move with it. */
+/** The actor states of a shard that has no store. They live in memory, and move with the shard to its next host. */
 export class MemoryStates implements States, Session {
   readonly #cache: StateCache;
   /** The size of what pack() would return, bytes. */

@@ -11,9 +11,9 @@ import {
 /** The options of memoryStore(). */
 export interface MemoryStoreOptions {
   /**
-   * Injects faults. It runs around each operation, which takes effect at `run()`. So it can delay one, fail it
-   * before `run()`, or lose its result by throwing afterwards. The operations of an AlarmStore count as 'load'
-   * and 'commit'.
+   * A hook for injecting faults. It is called for each operation, and performs the operation by calling `run()`. So it
+   * can delay the operation, fail it by throwing before `run()`, or lose its result by throwing after `run()`. The
+   * operations of an AlarmStore are passed as 'load' and 'commit'.
    */
   readonly around?: (<T>(operation: keyof ActorStore, run: () => T) => T | PromiseLike<T>) | undefined;
 }

@@ -11,8 +11,8 @@ import type { StoredActor, StoredAlarm } from './store.ts';
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A packed shard consists of this header line, followed by a line `key as JSON, tab, version, tab, state` for each
- * actor. An alarm has a line of the same form, with its key wrapped in an array. A release without alarms treats that
- * line as an actor that nobody calls, and passes it on.
+ * actor. An alarm has a line of the same form, with its key wrapped in an array. An older release of hearsay, which has
+ * no alarms, takes that line for an actor that nobody calls, and so preserves it in the next handoff.
  */
 export const HEADER = 'hearsay actors 1\n';
 /** The `version` in the line of an alarm. */

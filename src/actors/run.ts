@@ -4,7 +4,10 @@ import type { Session } from './states.ts';
 import type { StoredAlarm } from './store.ts';
 import type { Frame, Refusal } from './wire.ts';
 
-/** A failed confirmation rejects after this pause, so that a method which retries cannot block the event loop, ms. */
+/**
+ * If the store cannot confirm the state, confirmed() rejects only after this pause, ms. Without the pause, a method
+ * that retries in a loop would block the event loop.
+ */
 const REJECTION_PAUSE_MS = 10;
 
 /** One run of a method. */

@@ -16,7 +16,9 @@ export class StateCache {
   #cancelSweep: (() => void) | undefined;
   #isClosed = false;
 
-  /** An entry is evicted exactly when `mayEvict` returns true. */
+  /**
+   * `mayEvict` is called for each entry that was idle for `idleMs`. If it returns true, the entry is always evicted.
+   */
   constructor(clock: ShardClock, idleMs: number, mayEvict: (key: string, entry: Entry) => boolean) {
     this.#clock = clock;
     this.#idleMs = idleMs;
@@ -41,7 +43,10 @@ export class StateCache {
     this.#cancelSweep?.();
   }
 
-  /** One timer for the shard, and none while it is empty. An actor stays for at most 1.25 `idleMs`. */
+  /**
+   * Schedules the next sweep for idle entries, unless the cache is empty. One timer serves the whole shard. It fires
+   * every `idleMs` / 4, so an entry that may be evicted is gone at most 1.25 * `idleMs` after its last use.
+   */
   #planSweep(): void {
     if (this.#idleMs === 0 || this.#cancelSweep || this.#isClosed || this.entries.size === 0) return;
     this.#cancelSweep = this.#clock.after(Math.ceil(this.#idleMs / 4), () => {

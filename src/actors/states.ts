@@ -5,8 +5,8 @@ export interface Session {
   /** Loads for calls take priority over loads for alarms. */
   read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined>;
   /**
-   * undefined deletes the key. A write that is queued behind a backlog fails at `sendByMs`, before its caller times
-   * out.
+   * Writes a key's state, or deletes the key if `state` is undefined. If the write is queued behind a backlog and has
+   * not been sent by `sendByMs`, it fails, so that its caller gets an error before it times out.
    */
   write(key: string, state: StoredActor | undefined, sendByMs: number): void;
   /** Resolves when all that was read and written so far is known to be current and durable. */

@@ -97,7 +97,8 @@ export class StoreClient {
   async #verify(shard: number): Promise<void> {
     if (!(await this.#identify())) throw new Error('the other hosts have another store');
     await this.acquire(shard);
-    // A host that cannot read its alarms must not take shards, since each of its loads would fail.
+    // Test that the alarms can be read. A host that cannot read them must not take shards, since all its loads would
+    // fail.
     await this.nextAlarms([shard], 0, 1);
   }
 

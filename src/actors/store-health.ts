@@ -6,8 +6,8 @@ import { errorMessage } from '../util/error-message.ts';
 const FAILING_MS = 1000;
 const PROBE_PAUSE_MS = 250;
 /**
- * How long after a successful probe a host may take shards, ms. It is below FAILING_MS. So in an outage that affects
- * all hosts, no host still takes shards by the time the first one gives its shards up, and none moves.
+ * How long after a successful probe a host may take shards, ms. It is shorter than FAILING_MS so that no shard moves
+ * when the store is down for all hosts: by the time the first host gives its shards up, no other host may take them.
  */
 const VERIFIED_MS = 500;
 
@@ -30,8 +30,8 @@ export class StoreHealth {
   }
 
   /**
-   * Whether the store works. Without a recent success, this starts a probe and returns its promise. If the caller had
-   * to ask again later instead, the probe's result could have expired by then.
+   * Returns true if the store has worked within VERIFIED_MS. Otherwise it starts a probe, and returns a promise of the
+   * result. The caller gets a promise because, if it had to poll, a success could expire before its next poll.
    */
   check(): boolean | Promise<boolean> {
     return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();

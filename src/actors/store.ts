@@ -1,6 +1,9 @@
 /** The default of `timeoutMs`. It is below the 5 s that a handoff waits for a running call. */
 export const TIMEOUT_MS = 4000;
-/** The fraction of its timeout after which an operation is no longer sent, so that it fails with a known outcome. */
+/**
+ * An operation that is still queued after this fraction of its timeout fails without being sent. Its caller then knows
+ * that nothing was written, whereas a timeout after sending would leave the outcome unknown.
+ */
 export const SEND_WITHIN = 0.75;
 
 /** The state of one actor, as a store keeps it. */

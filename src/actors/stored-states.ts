@@ -7,9 +7,9 @@ import type { StoreClient } from './store-client.ts';
 import { MOVED, Refusal } from './wire.ts';
 
 /**
- * After this long without a commit, the fencing token is checked before a method runs, ms. Another host may have taken
- * the token unnoticed. It is better to find that out first, because a method whose commit is refused has already run,
- * and cannot be retried.
+ * If a shard has not committed for this long, ms, its fencing token is checked before the next method runs. Another
+ * host may have taken the token unnoticed. A call can still be retried if we learn that before its method runs, but not
+ * if we learn it from the refused commit.
  */
 const TRUSTED_MS = 1000;
 /**
@@ -85,7 +85,10 @@ export class StoredStates implements States {
 class Batch {
   readonly changes = new Map<string, StoredActor | undefined>();
   characters = 0;
-  /** For a batch that is queued behind a full one: when the last of its calls gives up. */
+  /**
+   * The time after which this batch fails instead of being sent: the latest `sendByMs` of its writes. It is set only if
+   * the batch was queued behind a full batch.
+   */
   sendByMs: number | undefined;
   resolve!: () => void;
   reject!: (refusal: Refusal) => void;
@@ -111,7 +114,7 @@ class FencedSession implements Session {
   readonly acquiredMs: number;
   /** When the token was last known to be current. */
   confirmedMs: number;
-  /** Why nothing that this session has read can be trusted any more. */
+  /** Set once the session has failed, with the reason. From then on, no state that it has read can be trusted. */
   failure: Failure | undefined;
   readonly #shard: StoredShard;
   readonly #cache: StateCache;
@@ -215,7 +218,7 @@ class FencedSession implements Session {
     return store.commit(id, ++this.#token, changes);
   }
 
-  /** Ends the session, and with it the calls that were not sent to the store. */
+  /** Ends the session. It rejects the calls of `batch`, and those of all batches that have not been sent yet. */
   #fail(batch: Batch, failure: Failure): void {
     const unknown = `the method ran, and may or may not be committed: ${failure.why}`;
     this.failure = failure;

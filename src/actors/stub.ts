@@ -49,7 +49,10 @@ export class Stubs {
     return new Proxy(new ActorStub(this, this.#shards.name, key, limitsOf(options)), ActorStub.handler);
   }
 
-  /** False for what JavaScript and its tools look up on any object, such as `toString`. */
+  /**
+   * Whether this property of a stub stands for an actor's method. Names that JavaScript and its tools look up on any
+   * object do not, such as `then`. A name like `toString` counts only if it is a known method of these actors.
+   */
   isMethod(property: string): boolean {
     if (property in Object.prototype) return this.#methods?.has(property) === true;
     return !RESERVED_METHODS.includes(property);
@@ -93,8 +96,8 @@ export class Stubs {
 }
 
 /**
- * The proxy target of a stub. The properties for inspection and comparison have symbol keys, because string keys are
- * method names.
+ * The target of a stub's Proxy. Its own properties, which serve for inspecting and comparing stubs, have symbol keys,
+ * because the Proxy treats string keys as the actor's method names.
  */
 class ActorStub {
   static readonly handler: ProxyHandler<ActorStub> = {

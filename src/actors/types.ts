@@ -38,7 +38,7 @@ export interface AlarmContext extends ActorContext {
 export interface AlarmRun {
   /** The time that the alarm was set to, ms since 1970. */
   readonly at: number;
-  /** 1, and one more after each failure of the handler. A run that a crash has cut short is not counted. */
+  /** The number of this attempt: 1, plus the handler's failures so far. A run that a crash cut short is not counted. */
   readonly attempt: number;
 }
 

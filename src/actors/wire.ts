@@ -4,8 +4,8 @@ import { CallRefused } from './call-refused.ts';
 import { toJson } from './json.ts';
 
 /**
- * Maximum number of bytes of a state, of a call and of a result, as JSON. The last two are the limits of a shard's
- * call.
+ * Maximum size of an actor's state, of a call and of a result, in bytes of JSON. Calls and results travel as calls to a
+ * shard, which have this same limit.
  */
 export const ACTOR_BYTES_MAX = 1024 * 1024;
 /** Maximum number of characters of a key in a message. */
@@ -26,7 +26,10 @@ export interface Request {
 /** The request that runs an alarm's handler. It is recognized by object identity, so no other member can send it. */
 export const ALARM: Request = { method: 'alarm', args: [], timeoutMs: 0, chain: [] };
 
-/** A failure that hearsay itself reports. An exception of the program travels as an exception of `answer` instead. */
+/**
+ * A failure of a call that hearsay itself reports, as opposed to an exception of the program's code. Such an exception
+ * is not wrapped in a Refusal: it is thrown from the shard's `answer` callback.
+ */
 export class Refusal {
   readonly code: ErrorCode;
   readonly message: string;
@@ -81,12 +84,15 @@ export function encodeRefusal(refusal: Refusal): string {
   return JSON.stringify(refusal);
 }
 
-/** `{ code, message, fields }`, with a code that callers of earlier releases know. Throws for fields that are not JSON. */
+/**
+ * Encodes a CallRefused as `{ code, message, fields }`. The code is ERR_ANSWER_FAILED, because callers of earlier
+ * releases know that code. Throws if the fields are not JSON.
+ */
 export function encodeCallRefused({ message, fields = {} }: CallRefused): string {
   return `{"code":"ERR_ANSWER_FAILED","message":${toJson(message, 'message')},"fields":${toJson(fields, 'fields')}}`;
 }
 
-/** A list with the result, or a Refusal. Throws the CallRefused of a method. */
+/** Decodes an answer into `[]` or `[result]`, or into a Refusal. If the method threw a CallRefused, so does this. */
 export function decodeAnswer(text: string): readonly unknown[] | Refusal {
   let answer: { code?: ErrorCode; message?: unknown; fields?: CallRefused['fields'] } | undefined;
   try {

@@ -224,7 +224,7 @@ export class Agent implements AgentContext {
     else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent keeps trying`);
     else {
       log.info({}, `alone: start another member with \`hearsay agent --join ${address.replace(/:7946$/, '')}\``);
-      // Without --bind, an agent takes a later port only if the default port is in use.
+      // Without --bind, the agent uses another port than 7946 only if 7946 was taken. So another process must have it.
       if (!address.endsWith(':7946') && this.#settings.values.bind === undefined)
         log.info({}, 'port 7946 belongs to another process: to join that one, `hearsay agent --join 127.0.0.1`');
     }
@@ -282,7 +282,9 @@ export class Agent implements AgentContext {
   }
 }
 
-/** An agent on a port that the system chooses has a new address each time, so it does not resume an earlier run. */
+/**
+ * True when the agent binds to port 0. It then has a new address at each start, so it does not resume an earlier run.
+ */
 function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;
 }

@@ -17,9 +17,8 @@ export const LOG_LEVELS = Object.keys(RANK) as readonly LogLevel[];
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * The agent's log. The cluster and all parts of the agent write into it. It prints what has the wanted level,
- * and keeps the last lines of all levels, so that `hearsay monitor` also shows what happened before somebody
- * looked.
+ * The agent's log, into which the cluster and all parts of the agent write. It prints the lines at or above `level`. It
+ * also keeps the latest lines of all levels, so that `hearsay monitor` can show what happened before it connected.
  */
 export class AgentLogbook implements AgentLog {
   /** The lowest level that is printed. It can be changed at any time. */

@@ -3,7 +3,10 @@ import type { Clock } from '../util/clock.ts';
 import type { LiveEventKind } from './view/messages.ts';
 import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 
-/** Pause between two surveys, ms. It grows with the cluster, because each agent asks every host. */
+/**
+ * The pause between two surveys of the shards is PAUSE_PER_MEMBER_MS for each member, but at least PAUSE_MIN_MS. It
+ * grows with the cluster, because each agent queries every host.
+ */
 const PAUSE_MIN_MS = 5000;
 const PAUSE_PER_MEMBER_MS = 200;
 /** The pause between two surveys while somebody watches the dashboard, ms. */

@@ -4,7 +4,7 @@ export function nanos(value: number): string {
   return Math.round(value).toLocaleString('en-US');
 }
 
-/** Formats the speed ratio. If its confidence interval contains 1, it does not show which implementation is faster. */
+/** Formats the speed ratio. If its confidence interval contains 1, the text says "no difference" instead. */
 export function showRatio({ ratio }: CaseResult): string {
   if (!ratio) return '';
   if (ratio.low < 1 && ratio.high > 1) return `no difference (${ratio.low.toFixed(2)} to ${ratio.high.toFixed(2)})`;

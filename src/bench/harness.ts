@@ -94,7 +94,7 @@ export function measure(
   const roundMedians = backends.map((): number[] => []);
   // In the first round the code is compiled, so it does not count.
   for (let round = -1; round < options.rounds; round++) {
-    // The order is A B B A, so that neither one always runs second.
+    // Reverse the order of the implementations in every other round, so that neither one always runs second.
     const turns = backends.map((_, i) => (round % 2 === 0 ? i : backends.length - 1 - i));
     for (const turn of turns) {
       const latencies = timeRound(subjects[turn] as Subject, test.operations, options.roundMs);

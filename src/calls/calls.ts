@@ -12,7 +12,7 @@ export const LINK_IDLE_MS = 60_000;
 /** Memory limit for this member's unfinished requests, and the overhead counted per request, bytes. */
 export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
 const REQUEST_COST_BYTES = 1024;
-/** Memory that all accepted links may hold. Above it the link that holds most is closed. */
+/** The memory limit for all accepted links together, bytes. When it is exceeded, the link that holds most is closed. */
 export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 /** After a link could not be opened, requests to that member fail immediately for this many ms. */
 const REDIAL_MS = 50;
@@ -37,7 +37,7 @@ export interface CallsPort {
   /** Default LINK_IDLE_MS. */
   readonly idleMs?: number;
   drive(commands: readonly LinkCommand[]): void;
-  /** Runs a request of this member to itself in the next pass of the event loop. */
+  /** Calls `run` in the next pass of the event loop. It is used for requests that this member sends to itself. */
   nextPass(run: () => void): void;
   handler(service: number): Handler | undefined;
   message(from: string, address: Address, body: Uint8Array, taken: () => void): void;
@@ -98,9 +98,9 @@ export class Calls {
   }
 
   /**
-   * Sends a request. `done` is called once, and never before this returns. Do not change `body` afterwards.
-   * A request of the service `messages` has no reply: it is done when the receiver's engine has it. Its body may
-   * go on in `tail`.
+   * Sends a request. `done` is called once, and never before this returns. Do not change `body` afterwards. If `tail`
+   * is given, it is sent as the rest of the body. A request of the service `messages` has no reply: it is done when the
+   * receiver's engine has it.
    */
   request(
     to: string,
@@ -116,7 +116,8 @@ export class Calls {
       done(outcome);
     };
     const request = new Request(service, body, finish, tail);
-    // A queue that is full of calls must not stop a handoff or a probe.
+    // The limit does not apply to the services from `shardControl` up, which carry shard handoffs and probes. These
+    // must get through even when ordinary calls have filled the queue.
     const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
     if (why !== undefined) this.#host.clock.soon(() => request.fail(why));
@@ -187,7 +188,7 @@ export class Calls {
     return this.#until(() => this.#channels.size === 0, limitMs);
   }
 
-  /** Writes what the windows allow, and fails all requests. */
+  /** Writes as much queued data as the links' flow-control windows allow, and then fails all unfinished requests. */
   stop(): void {
     this.#ending = 'this member has stopped';
     this.#flush();
@@ -389,7 +390,8 @@ export class Calls {
       }
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
-    // A request that starts on an idle link cannot time out sooner than LINK_TIMEOUT_MS.
+    // Sweep less often while all links are idle. That delays no timeout, because even a request that starts right now
+    // cannot time out sooner than LINK_TIMEOUT_MS.
     const pauseMs = this.#current.every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
     this.#cancelSweep = this.#current.length > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
     this.#onQuiet?.();

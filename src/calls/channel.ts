@@ -29,7 +29,8 @@ export abstract class Channel {
 
   /**
    * Appends as many write commands as the flow-control window allows. With `wantsReceipt`, the last write asks for a
-   * receipt. `isBehind` means that our program has not consumed all received messages, so the sender gets no credit.
+   * receipt. `isBehind` means that our program has not consumed all received messages. The other side then gets no new
+   * flow-control credit, which slows it down.
    */
   protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
     const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;

@@ -55,7 +55,7 @@ export interface OutgoingFrame extends Frame {
 /** Frames that wait to be written, in order. */
 export class FrameWriter {
   readonly #frames = new Fifo<OutgoingFrame>();
-  /** Bytes of the first frame that are written, with its header. */
+  /** How many bytes of the first queued frame have already been written, counting its header. */
   #at = 0;
   /** Bytes that wait, with headers. */
   bytes = 0;
@@ -112,7 +112,10 @@ function headerOf({ kind, service, id }: Frame, length: number): Uint8Array {
   return header;
 }
 
-/** Adds the part of these bytes that lies in the frame's range [from, to). The bytes begin at offset `start`. */
+/**
+ * `bytes` is the part of a frame that begins at the frame offset `start`. This appends to `pieces` whatever portion of
+ * it lies within the frame offsets [from, to).
+ */
 function addPart(pieces: Uint8Array[], bytes: Uint8Array, start: number, from: number, to: number): void {
   const [first, end] = [Math.max(0, from - start), Math.min(bytes.length, to - start)];
   if (end > first) pieces.push(end - first === bytes.length ? bytes : bytes.subarray(first, end));
@@ -146,7 +149,7 @@ export class FrameReader {
     return true;
   }
 
-  /** Returns how many bytes belong to the incomplete frame. */
+  /** Appends the beginning of `data` to the incomplete frame, if there is one. Returns the number of bytes consumed. */
   #continue(data: Uint8Array, onFrame: (frame: Frame) => void): number {
     if (!this.#partial) return 0;
     const { kind, service, id, length, pieces } = this.#partial;

@@ -13,7 +13,7 @@ export interface Quorum {
 
 /** Tells the engine whom to probe from now on. */
 export interface LeaseRequest {
-  /** The program's clock when it asked. The engine writes all times by that clock. */
+  /** The time of this request on the program's clock. The engine converts all times that it writes to that clock. */
   readonly nowMs: number;
   readonly quorums: readonly Quorum[];
   /** The members that are new since the previous request, each with the shared memory of its Confirmation. */

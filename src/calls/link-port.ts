@@ -22,7 +22,10 @@ export type LinkCommand =
       readonly id: number;
       /** The data of one record. */
       readonly pieces: readonly Uint8Array[];
-      /** Bytes that we have taken since the last write. The other side may send that many more. */
+      /**
+       * Flow-control credit: the bytes that we have consumed since our last write. The other side may send that many
+       * more.
+       */
       readonly credit: number;
       /** The other side is asked to confirm this record. */
       readonly wantsReceipt: boolean;
@@ -45,7 +48,7 @@ export type LinkCommand =
 export type LinkEvent =
   | { readonly kind: 'opened'; readonly id: number; readonly member: string; readonly address: Address }
   | { readonly kind: 'data'; readonly id: number; readonly data: Uint8Array; readonly credit: number }
-  /** Confirms the oldest unconfirmed record with `wantsReceipt`. */
+  /** The other side has received the oldest unconfirmed record that was written with `wantsReceipt`. */
   | { readonly kind: 'receipt'; readonly id: number }
   /**
    * A key was removed from the keyring. The link's session key may derive from it, so the link must take no new work.

@@ -9,7 +9,10 @@ const ID_MAX = 2 ** 32 - 1;
 /** The queue of a service is rebuilt when it holds this many cancelled requests and they are the majority. */
 const CANCELLED_MAX = 16;
 
-/** The requests of one service. Services take turns, so slow calls cannot block a handoff. */
+/**
+ * The requests of one service (see SERVICE). Each service has its own lane, and the lanes take turns, so that slow
+ * calls cannot block a shard handoff.
+ */
 interface Lane {
   waiting: Fifo<Request>;
   cancelled: number;
@@ -23,7 +26,7 @@ export class Outbound extends Channel {
   isOpen = false;
   /** True when the link takes no more requests. It is closed when the open ones have ended. */
   isRetired = false;
-  /** When it was last given a request, and when it last wrote one. */
+  /** `usedMs` is when this link was last given a request, and `progressMs` is when it last wrote one. */
   usedMs: number;
   progressMs: number;
   /** When something last arrived on it, or else when it was dialled. */
@@ -157,7 +160,8 @@ export class Outbound extends Channel {
     const { service, body, tail } = request;
     if (service === SERVICE.probes) {
       messages.push(lane.waiting.shift() as Request);
-      // A probe is not sent as a frame and takes no id. It has left the queue, so cancelling has nothing to free.
+      // A probe only waits for a receipt, so it needs neither a frame nor an id. Clear onCancel, because the probe has
+      // left the queue and a cancellation has nothing more to free.
       request.onCancel = undefined;
       return true;
     }

@@ -190,12 +190,12 @@ process.stdout.on('error', () => process.exit(0));
 
 const [, , first, ...words] = process.argv;
 try {
-  // Shells call this while somebody types a command (completion.ts).
+  // The shell's completion script runs `hearsay complete-words` while somebody types a command (completion.ts).
   if (first === 'complete-words') await (await import('./operator/completion.ts')).printCandidates(program, words);
   else await program.parseAsync(withDoubleDashes(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
   const { name, code, exitCode, message } = error as Error & { code?: string; exitCode?: number };
-  // Any other error is a bug of ours, and its stack helps to find it.
+  // An error that has no exit code and is no HearsayError is a bug of ours. Rethrow it, so that its stack is printed.
   if (exitCode === undefined && name !== 'HearsayError') throw error;
   complain(message);
   process.exit(exitCode ?? (code === 'ERR_CONFIG_INVALID' ? EXIT_USAGE : EXIT_FAILED));

@@ -29,7 +29,7 @@ const SEED_MAX = 2 ** 32 - 1;
 /** Maximum number of failing seeds that are printed in detail. */
 const PRINTED_MAX = 20;
 
-/** The flags that select another trial than that of membership. */
+/** The flags that select a kind of trial, each with its description. Without one, the trial tests membership. */
 const SUBJECTS = {
   maps: 'a replicated map under faults, instead of membership alone',
   soak: 'maps and the registry over a long time, through deploys, expiry and limits, against a reference model',

@@ -4,9 +4,12 @@ import { errorMessage } from '../../util/error-message.ts';
 import type { StoredAlarm } from '../store.ts';
 import { describeCall, Refusal } from '../wire.ts';
 
-/** An alarm that is this late is reported, ms. A handler and its commit end sooner, with the default `timeoutMs`. */
+/**
+ * An alarm is reported as overdue when it is this late, ms. With the default `timeoutMs`, running a handler and
+ * committing its result take less time than this.
+ */
 const OVERDUE_MS = 10_000;
-/** A failure stays visible for this long after its retry was due, ms. By then the retry has ended. */
+/** Operators see an alarm's failure until this long after its retry was due, ms. By then the retry has ended. */
 const RETRY_SHOWN_MS = 5000;
 
 /** What operators see of the alarms of one host. */

@@ -33,7 +33,10 @@ export class ShardAlarms {
   readonly #running = new Map<string, number>();
   /** The alarms of the latest poll that have not run or changed since, the earliest first. */
   #polled = new Map<string, number>();
-  /** If the last poll did not return all alarms, the shard is polled again when this many polled alarms remain. */
+  /**
+   * If the last poll hit its limit, the store may have more alarms. The shard is then polled again as soon as #polled
+   * has shrunk to this size. -1 means that no such extra poll is needed.
+   */
   #refillAt = -1;
   #isClosed = false;
 
@@ -42,14 +45,17 @@ export class ShardAlarms {
     this.#port = port;
   }
 
-  /** When the oldest alarm that has not run was due; Infinity without one. */
+  /** The due time of the oldest alarm that has not finished running; Infinity if there is none. */
   get oldestDueAt(): number {
     let [oldest = Number.POSITIVE_INFINITY] = this.#polled.values();
     for (const dueAt of this.#running.values()) oldest = Math.min(oldest, dueAt);
     return oldest;
   }
 
-  /** Takes the result of a poll, the earliest alarm first. It may predate changes that were passed to plan(). */
+  /**
+   * Takes the result of a poll, the earliest alarm first. The result may be older than changes that were passed to
+   * plan(), so it can make a key's timer earlier, but never later.
+   */
   onPoll(alarms: readonly NextAlarm[], limit: number): void {
     this.#refillAt = alarms.length >= limit ? limit / 2 : -1;
     this.#polled = new Map(alarms.map(({ key, dueAt }) => [key, dueAt]));
@@ -76,7 +82,8 @@ export class ShardAlarms {
     if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);
     else if (hasRun) port.monitor.onSuccess();
     this.plan(key, state?.alarm?.dueAt);
-    // Only progress causes a poll, so a store that fails is not asked in a loop.
+    // Poll again once few polled alarms remain. This is done only here, after a successful commit, so that a failing
+    // store is not polled in a loop.
     if (this.#polled.size > this.#refillAt) return;
     this.#refillAt = -1;
     port.refill(this.#id);

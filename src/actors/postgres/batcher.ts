@@ -15,11 +15,14 @@ export const BATCH_OPERATIONS_MAX = 256;
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 /** How often waiting operations are checked, ms. */
 const TICK_MS = 50;
-/** Maximum number of concurrent statements, not counting slow ones. Fewer, larger statements cost less. */
+/**
+ * Maximum number of concurrent statements, not counting slow ones. It is low so that operations accumulate into a few
+ * large statements, which cost less than many small ones.
+ */
 const LANES = 2;
 /**
- * A statement that hit a conflict is retried at once this many times, and then after a pause that doubles up to the
- * maximum, ms.
+ * A statement that hits a conflict is retried at once, up to QUICK_TRIES times. After that, each retry follows a pause
+ * that doubles up to PAUSE_MAX_MS.
  */
 const QUICK_TRIES = 3;
 const PAUSE_MAX_MS = 400;
@@ -32,8 +35,8 @@ const CONFLICTS: readonly unknown[] = ['40001', '40P01'];
 export type Row = Readonly<Record<string, unknown>>;
 
 /**
- * One SQL statement for many operations. Column `i` of a result row is the 1-based index of its operation. A row
- * without that column belongs to all operations.
+ * One SQL statement that performs many operations. In each result row, the column named `i` holds the 1-based index of
+ * the row's operation. A row without that column belongs to all operations.
  */
 export interface Statement<Item> {
   readonly text: string;

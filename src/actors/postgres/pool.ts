@@ -27,9 +27,9 @@ const POOL_SIZE = 10;
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
- * A statement that fails fast if one of the tables is locked. After a statement has hung, this one runs before the
- * next. An ordinary statement cannot fail fast, because it waits for its table locks before it can set its lock
- * timeout. Its server process would also keep waiting after we have closed the connection.
+ * A statement that fails fast if one of the tables is locked. After any statement has hung, this check runs before the
+ * next one is sent. An ordinary statement cannot fail fast, because it waits for its table locks before it can set its
+ * lock timeout. Its server process would even keep waiting after we have closed the connection.
  */
 export const CHECK_TABLES = `DO $$ BEGIN
   SET LOCAL lock_timeout = 20;
@@ -66,14 +66,14 @@ export async function connect(pool: PostgresPool): Promise<Connection> {
   };
 }
 
-/** The SQLSTATE of an error with which the server has rolled the statement back. */
+/** Returns the error's SQLSTATE if the error proves that the statement was rolled back, and otherwise undefined. */
 export function rollbackCode(error: unknown): string | undefined {
   const { code, severity } = Object(error);
   if (typeof code !== 'string' || typeof severity !== 'string') return undefined;
   return severity === 'FATAL' || severity === 'PANIC' || INCONCLUSIVE.test(code) ? undefined : code;
 }
 
-/** True when query() has found no server to send the statement to. */
+/** True when the error shows that no connection could be made, so the statement was certainly not sent. */
 export function isUnsent(error: unknown): boolean {
   const { code, syscall } = Object(error);
   return code === 'ECONNREFUSED' || syscall === 'connect' || syscall === 'getaddrinfo';

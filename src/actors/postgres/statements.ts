@@ -4,10 +4,7 @@ import { Buffer } from 'node:buffer';
 import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
-/**
- * A statement fails when it has waited this long for a row, so that a locked row does not hold up a batch or a
- * connection, ms.
- */
+/** The lock timeout of a statement, ms. It is short so that one locked row does not hold up a batch or a connection. */
 const LOCK_MS = 20;
 const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
 const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
@@ -29,11 +26,17 @@ export interface Change {
 
 type Commit = Fence & { readonly changes: readonly Change[] };
 
-/** The bytes whose SHA-256 is `key_hash`, in base64, which every database encoding can represent. */
+/**
+ * Encodes a key as the input from which the database computes `key_hash` with SHA-256. The input is sent as base64,
+ * because every database encoding can represent that.
+ */
 const hashed = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64');
 const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard), fences.map(({ token }) => token)];
 
-/** A role without the right to create tables can use existing ones, so this runs before CREATE_TABLES. */
+/**
+ * Finds out which tables exist, and the database's encoding. It runs before CREATE_TABLES, so that a role without the
+ * right to create tables can still use existing ones.
+ */
 export const INSPECT: Statement<undefined> = {
   text: `
     SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,

@@ -19,7 +19,10 @@ export interface ReachabilityAnswer {
   /** Round trips of the members that have answered, by name, ms. */
   readonly answered: Readonly<Record<string, number>>;
   readonly missing: readonly string[];
-  /** All members were asked for their member list. `differ` counts those with a different list; `behind` names some. */
+  /**
+   * The result of comparing all members' member lists. `differ` counts the members whose list is different, and
+   * `behind` names some of them.
+   */
   readonly agreement: {
     readonly answered: number;
     readonly same: number;

@@ -13,8 +13,9 @@ const QUIET_MS = 100;
 export const QUERIES_KEPT = 4096;
 
 /**
- * A terminator that is appended to a subject, so that a prefix match finds only that exact subject. If a KV key
- * contains this character, the worst result is that an unchanged answer is read again.
+ * A subject is what an answer depends on, such as `service/web`, and subjects are matched by prefix. Appending this
+ * terminator makes that an exact match. If a KV key contains this character, the worst result is that an unchanged
+ * answer is read again.
  */
 const END = '\0';
 
@@ -24,7 +25,7 @@ export interface BlockingQuery<T = unknown> {
   readonly subject: string;
   /** The answer depends on every subject with this prefix. */
   readonly isPrefix?: boolean;
-  /** Distinguishes queries on the same subject: the options of the request. */
+  /** Distinguishes queries that have the same subject but different request options. */
   readonly variant?: string;
   readonly read: () => T;
   /** Derives an index from the answer, where that is possible. The index may grow while the answer is unchanged. */
@@ -42,7 +43,7 @@ interface Topic {
   index: number;
   /** The last result of indexOf(). */
   otherIndex: number | undefined;
-  /** A client that sends one of these indexes is up to date, and waits. */
+  /** The values of `?index=` that mean that a client has the current answer. Its request then waits for a change. */
   accepted: readonly number[];
   /** The value of #changes when the answer was read. */
   readAt: number;
@@ -65,7 +66,7 @@ export const BLOCKING = {
 export class BlockingQueries {
   readonly #clock: Clock;
   readonly #topics = new Map<string, Topic>();
-  /** The topics that clients wait on, by what they depend on. */
+  /** The topics that have waiting clients, indexed by the prefix of the subjects that can change their answer. */
   readonly #watched = new PrefixIndex<Topic>();
   /** Subjects that have changed and are not processed yet. */
   readonly #changed = new Set<string>();
@@ -156,7 +157,8 @@ export class BlockingQueries {
   }
 
   #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
-    // The prefix cannot change while clients wait, because a changed answer wakes them all.
+    // The watched prefix depends on whether the answer is an empty list. It is still safe to compute it only once,
+    // because any change of the answer wakes all waiting clients, which removes the topic from #watched.
     const prefix = watchedPrefixOf(topic);
     this.#watched.add(prefix, topic);
     return new Promise((resolve) => {

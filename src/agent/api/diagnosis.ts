@@ -57,7 +57,7 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
     {
       method: 'POST',
       path: '/v1/hearsay/spread',
-      // Read access suffices: it changes nothing, and at most one rumor is sent every two seconds.
+      // Read access suffices for this POST: a test rumor changes no state, and at most one is sent every two seconds.
       access: 'read',
       summary: 'Sends a test rumor, which programs do not see, and shows how it spreads.',
       handle: () =>

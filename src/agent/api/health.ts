@@ -6,7 +6,8 @@ const UNREACHABLE = 'unreachable\nthe other members do not reach the address of 
 
 /** The health routes, for orchestrators and load balancers. */
 export function healthRoutes(agent: AgentContext): readonly Route[] {
-  // The status stays 200, because a restart would lose the very data that could not be saved.
+  // Files that cannot be saved are named in the body, but the status stays 200. A failing health check would cause a
+  // restart, which would lose the very data that could not be saved.
   const withProblems = (state: string): string => [state, ...agent.files.problems].join('\n');
   return [
     {

@@ -103,8 +103,8 @@ class ProgramMaps {
     const map = this.#cluster.map(name);
     const isSynced = await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).then(
       () => true,
-      // Use an incomplete map anyway: the records that have arrived are all that is left, and an operator must be able
-      // to repair the map.
+      // Treat an incomplete map (ERR_MAP_INCOMPLETE) as synchronized. Its missing records will not arrive any more, and
+      // an operator must be able to use the map in order to repair it.
       (error: HearsayError) => error.code === 'ERR_MAP_INCOMPLETE',
     );
     if (isNew && map.peers.length === 0) {

@@ -96,7 +96,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
   ];
 }
 
-/** Throws an HttpError when this map would be one too many. */
+/** Throws an HttpError if opening this map would exceed OPENED_MAX. */
 export function checkRoom(cluster: Cluster, name: string): void {
   const counted = [...new Set([...cluster.mapNames(), name])].filter((one) => !OWN_MAPS.includes(one));
   if (counted.length > OPENED_MAX)
@@ -145,7 +145,10 @@ function sampleOf<T>(all: readonly T[], count: number): T[] {
   );
 }
 
-/** Yields a map's records for display. It removes the numbers that the KV store appends to each value. */
+/**
+ * Yields a map's records for display. For the KV store's map, it strips the trailer with the flags and write times from
+ * each value (see kv-store.ts).
+ */
 function* shownRecords(map: ClusterMap): Generator<MapRecord> {
   for (const record of map.records())
     yield map.name === KV_MAP ? { ...record, value: readEntry(map, record.key)?.value ?? record.value } : record;

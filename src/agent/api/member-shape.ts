@@ -40,7 +40,10 @@ export function toConsul(member: Member): ConsulMember {
   };
 }
 
-/** Serf reads empty metadata as an empty tag `role`. Here, a member without metadata has no tags. */
+/**
+ * Returns the tags that a member has really announced. By Serf's rules, empty metadata decodes to one tag, `role`, with
+ * an empty value. This function returns no tags in that case.
+ */
 export function saidTags({ meta, tags }: Member): Member['tags'] {
   return meta.length === 0 ? {} : tags;
 }

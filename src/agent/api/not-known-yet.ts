@@ -6,8 +6,8 @@ import type { Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
 /**
- * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent that is alone
- * finds that out sooner.
+ * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent without other
+ * members concludes in less time that it is alone, so its requests do not fail.
  */
 const WAIT_MS = 5000;
 
@@ -47,7 +47,10 @@ export function waitingUntilKnown(agent: AgentContext, routes: readonly Route[],
   });
 }
 
-/** The returned function gives what a request has to wait for; undefined once the subject is known. */
+/**
+ * Returns a function to call for each request. That function returns a promise for the request to wait on, or undefined
+ * once the subject is known.
+ */
 function gateOf({ name, load }: Subject, agent: AgentContext, clock: Clock): () => Promise<void> | undefined {
   const waiting = new Set<() => void>();
   let state: 'idle' | 'loading' | 'known' = 'idle';

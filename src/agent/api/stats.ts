@@ -7,7 +7,7 @@ export async function countLeaves(cluster: AgentContext['cluster']): Promise<num
   return Number(await cluster.callLayer('leaves', 'count').catch(() => 0));
 }
 
-/** What `hearsay info` shows: sections of texts, as in Consul and Serf. */
+/** What `hearsay info` shows: string values by section and name, as in Consul and Serf. */
 export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 export async function statsOf({ cluster, version, startedAt, state, server }: AgentContext): Promise<AgentStats> {

@@ -81,7 +81,8 @@ async function* eventLines(
     lines.close();
   };
   followMembers().then(end, end);
-  // A client that reads the members after this line misses no change.
+  // Tell the client that the subscription is active. If it fetches the member list after receiving this 'listening'
+  // event, it misses no change.
   yield { at: Date.now(), kind: 'listening', name: cluster.name, address: cluster.self.address };
   yield* lines;
 }

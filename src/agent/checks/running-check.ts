@@ -69,7 +69,10 @@ export class RunningCheck {
     return Math.round(clock.wallMs() - (clock.now() - this.#reportedMs));
   }
 
-  /** `reportedAt`: the last report before a restart of the agent. */
+  /**
+   * Starts the check. For a TTL check that is restored after a restart of the agent, `reportedAt` is the wall-clock
+   * time of its last report, so that the TTL keeps counting from then.
+   */
   start(reportedAt = Number.POSITIVE_INFINITY): void {
     const { way } = this.definition;
     if (way.type === 'fixed') return;
@@ -103,7 +106,8 @@ export class RunningCheck {
       this.#judge(result);
     }
     const everyMs = way.type === 'alias' ? ALIAS_MS : this.definition.everyMs;
-    // Jitter, so that checks which were registered together do not keep running at the same moment.
+    // The pause before the second run is random, so that checks which were registered together do not keep running at
+    // the same moment.
     const pauseMs = this.#isSecond ? everyMs * Math.random() : everyMs;
     this.#isSecond = false;
     this.#forgetNext = clock.after(Math.max(0, startedAt + pauseMs - clock.now()), () => void this.#run(way));

@@ -9,7 +9,10 @@ export function targetOf(address: string): { readonly host: string; readonly por
   return { host: host || '127.0.0.1', port };
 }
 
-/** The certificate has to name `tlsName`, or else the host. SNI never carries an IP (RFC 6066, section 3). */
+/**
+ * Builds the TLS options of a check. The certificate must match `tlsName`, or the host if there is no `tlsName`. If
+ * that name is an IP, no SNI is sent, because SNI must not carry an IP (RFC 6066, section 3).
+ */
 export function tlsOptions(
   host: string,
   { verifiesTls, tlsName }: { readonly verifiesTls: boolean; readonly tlsName?: string },

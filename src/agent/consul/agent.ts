@@ -33,7 +33,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
     throw new HttpError(400, `${id} has no TTL: the agent runs this check itself.`);
   };
   const toService = (definition: ServiceDefinition) => toAgentService(definition, catalog.datacenterOf(cluster.name));
-  /** `toBody` makes the JSON from an entry for each service. */
+  /** Answers a health request for the services in `found`. `toBody` turns their entries into the JSON body. */
   const health = (found: readonly LocalService[], request: HttpRequest, toBody: (all: object[]) => unknown) => {
     const checksOf = ({ definition }: LocalService) => services.checksOf(definition.id);
     const checks = found.flatMap(checksOf);

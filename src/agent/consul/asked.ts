@@ -26,7 +26,10 @@ export const FILTER = { ...LISTED, filter: 'Only entries that match this express
 /** Query parameters that change which entries are selected, so that their answers need their own index. */
 const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'keys', 'separator', 'recurse', 'filter'];
 
-/** Answers a list at once, or when it has changed. `isFiltered`: the query applies `?filter=` itself. */
+/**
+ * Answers a blocking query for a list, either at once or when the list has changed. Pass `isFiltered` if
+ * `blockingQuery` applies `?filter=`. Otherwise a request with that parameter is refused.
+ */
 export function answerList<T>(
   { blocking, catalog, consistentAsStale }: ConsulContext,
   request: HttpRequest,
@@ -69,7 +72,10 @@ export function isChosenNode({ catalog }: ConsulContext, query: URLSearchParams,
   });
 }
 
-/** Whether to sort the nearest first. Only distances from this agent are known without asking other members. */
+/**
+ * Whether `?near=` asks to sort by distance from this agent. Any other reference point is refused, because only the
+ * distances from this agent are known without asking other members.
+ */
 export function isNearFirst(query: URLSearchParams, self: string): boolean {
   const near = query.get('near');
   if (near === null || near === '') return false;

@@ -71,7 +71,8 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
         return node && isChosenNode(context, query, node) ? node : undefined;
       };
       const first = find();
-      // Refuses a wrong filter now, and not while the request waits.
+      // Apply the filter once and discard the result, so that an invalid filter throws now and not while the request
+      // waits.
       filtered(first ? servicesOf(first) : [], query);
       const isWanted = filterOf(query)?.test ?? (() => true);
       const read = () => {

@@ -15,7 +15,10 @@ interface ConsulCoordinate {
   };
 }
 
-/** Network coordinates: the distance of two is about the round trip between their members. */
+/**
+ * Returns the members' network coordinates. The distance between two coordinates approximates the round trip between
+ * their members.
+ */
 export async function coordinatesOf({ cluster }: Pick<ConsulContext, 'cluster'>): Promise<ConsulCoordinate[]> {
   return [...(await cluster.admin.coordinates())].map(([name, { vec, error, height, adjustment }]) => ({
     Node: name,
@@ -26,7 +29,10 @@ export async function coordinatesOf({ cluster }: Pick<ConsulContext, 'cluster'>)
 
 export function coordinateRoutes(context: ConsulContext): readonly Route[] {
   const { catalog } = context;
-  /** Coordinates drift all the time, so a blocking query returns the newest ones only at its timeout. */
+  /**
+   * Makes a coordinates route. Coordinates drift all the time, so a change never wakes a blocking query. The query
+   * waits for its timeout, and then returns the current coordinates.
+   */
   const route = (path: string, summary: string, choose: (all: ConsulCoordinate[], name: string) => unknown): Route => ({
     method: 'GET',
     path: `/v1/coordinate/${path}`,

@@ -5,7 +5,10 @@ const CHARACTERS_MAX = 1000;
 /** Texts in quotes, operators and brackets, and words such as `Service.Meta.role` or `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;
 const EXAMPLE = 'Write for example Service.Tags contains "v2" and Service.Meta.role == "db".';
-/** Matches the names of objects whose fields may have any name. */
+/**
+ * Matches the fields that hold free-form objects, such as `Meta`. A filter may name any key inside such an object, so
+ * assertFits() does not check those keys.
+ */
 const FREE = /Meta$|Addresses$|Proxy$|^Definition$/;
 
 type Test = (entry: unknown) => boolean;

@@ -18,7 +18,10 @@ import {
 export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
   const { catalog, cluster, services } = context;
 
-  /** Only this agent's own node-level checks are listed. For other members, only maintenance is known. */
+  /**
+   * Returns a member's node-level checks, beginning with the Serf check for whether it is alive. For this agent, all
+   * its node-level checks follow. For another member, we know only whether it is in maintenance.
+   */
   const checksOfNode = (node: Member, instances: readonly Instance[], isStale = false): ConsulCheck[] => {
     const serf = toSerfCheck(node, isStale);
     if (node.isSelf) return [serf, ...services.checksOf('').map((running) => toCheck(running, node.name))];

@@ -16,7 +16,7 @@ export function datacenterIn(query: URLSearchParams): string {
  */
 export function assertDatacenter({ catalog }: Pick<Context, 'catalog'>, query: URLSearchParams): void {
   const wanted = datacenterIn(query);
-  // Check the empty name first, because listing the datacenters scans all members.
+  // Most requests name no datacenter. Test for that first, because `catalog.datacenters` scans all members.
   if (wanted === '' || catalog.datacenters.includes(wanted)) return;
   throw new HttpError(500, `No path to datacenter ${describe(wanted)}. There is ${catalog.datacenters.join(', ')}.`);
 }

@@ -133,8 +133,8 @@ export function toCheck(
 }
 
 /**
- * The check for whether the member is alive. A suspected member may well be alive, so it passes. With `isStale`, this
- * agent suspects its own network, and reports the last known state.
+ * Builds the check for whether the member is alive. A suspected member may well be alive, so it passes. `isStale` means
+ * that this agent suspects its own network. The check then passes too, as the last state that can be trusted.
  */
 export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
   const isAlive = status === 'alive' || status === 'suspect' || isStale;

@@ -1,4 +1,4 @@
-/** A set of keys in order, so that a prefix costs only its own keys. */
+/** A sorted set of keys. The keys with a given prefix are adjacent, so listing them needs no scan of all keys. */
 export class SortedKeys {
   readonly #keys: string[];
 

@@ -13,14 +13,14 @@ const POINTER = 0xc000;
  * flags.
  */
 const EDNS_BYTES = 11;
-/** Spare room, because a record is written before it is found to exceed the limit. */
+/** Extra space at the end of the buffer. A record is written first and checked against the size limit afterwards. */
 const SLACK_BYTES = 2048;
 const TEXT_BYTES = 255;
 
 export type Section = 'answer' | 'authority' | 'additional';
 
 /**
- * Writes one answer after the other into the same buffer. A name that was written before becomes a pointer,
+ * Writes DNS answers, reusing one buffer. A name that already occurs in the answer is written as a compression pointer,
  * so three times as many instances fit into an answer.
  */
 export class AnswerWriter {
@@ -43,8 +43,8 @@ export class AnswerWriter {
     this.#isFull = this.#isCut = false;
     this.#counts.answer = this.#counts.authority = this.#counts.additional = 0;
     this.#names.clear();
-    // Each label's length byte in the packet corresponds to the dot before that label in the text, so the offsets
-    // match.
+    // Register each suffix of the question's name as a target for compression pointers. Its offset in the packet is
+    // HEADER_BYTES plus its offset in the text, because the packet has one length byte where the text has a dot.
     for (let i = 0; i < name.length; i = name.indexOf('.', i) + 1 || name.length)
       this.#names.set(name.slice(i), HEADER_BYTES + i);
   }

@@ -16,8 +16,8 @@ export function dnsAddress({ dns, consulCompat }: Pick<Settings, 'dns' | 'consul
 }
 
 /**
- * Starts the DNS server of an agent. undefined: the settings want none. Rejects with ERR_BIND_FAILED when
- * the address of the settings is taken.
+ * Starts the agent's DNS server. Resolves with undefined if the settings ask for none. Rejects with ERR_BIND_FAILED
+ * when the configured address is taken.
  */
 export async function startDns(
   agent: AgentContext,

@@ -5,7 +5,10 @@ import { type Catalog, DATACENTER } from '../services/catalog.ts';
 
 type Services = Pick<Catalog, 'registry' | 'spellingsOf'>;
 
-/** Minimum interval between two rebuilds of the index of all members and services, ms. They change all the time. */
+/**
+ * Minimum interval between two rebuilds of the index of all members and services, ms. The limit is needed because
+ * members and services may change all the time.
+ */
 const INDEX_MS = 100;
 
 interface NodeIndex {

@@ -39,8 +39,9 @@ const RECORD_BYTES = 10;
 const scratch = Buffer.alloc(NAME_BYTES);
 
 /**
- * Reads a packet of a client. Returns undefined for a packet that must get no answer, because two servers could
- * otherwise answer each other forever. Reads each byte at most once, whatever the packet says.
+ * Parses a client's packet. Returns undefined if the packet must be ignored: if it is shorter than a header, or is
+ * itself an answer. Replying to answers could make two servers answer each other forever. Reads each byte at most once,
+ * whatever the packet says.
  */
 export function readQuery(packet: Uint8Array): Query | undefined {
   if (packet.length < HEADER_BYTES || ((packet[2] as number) & IS_ANSWER) !== 0) return undefined;

@@ -86,7 +86,10 @@ export class Responder {
     return result;
   }
 
-  /** Returns RCODE.ok without a record when there is something of this name, but not of this type. */
+  /**
+   * Writes the records that answer the query, and returns the response code. If the name exists but has no record of
+   * the requested type, it writes nothing and returns RCODE.ok.
+   */
   #writeAnswer(query: Query, asked: Asked, aliases: readonly string[] = []): number {
     switch (asked.kind) {
       case 'service': {
@@ -139,7 +142,10 @@ export class Responder {
     for (const [host, ip] of addresses) this.#writeAddress('additional', host, ip, TYPE.ANY);
   }
 
-  /** Several instances at one address give one record. `aliases` are the names that have led here. */
+  /**
+   * Writes the address records of these instances, one for each distinct host. `aliases` are the names whose CNAME
+   * records have led to this query; the list is used to stop CNAME loops.
+   */
   #writeAddresses(query: Query, instances: readonly Instance[], aliases: readonly string[]): void {
     const { name, type } = query;
     const written = new Set<string>();
@@ -151,7 +157,8 @@ export class Responder {
       if (target?.ip && !this.#writeAddress('answer', name, target.ip, type)) return;
       if (target && !target.ip) elsewhere = target;
     }
-    // A name may have only one CNAME record, and then no other record of any type.
+    // An instance that has a host name instead of an IP needs a CNAME. DNS allows a name only one CNAME and no other
+    // record beside it, so write the CNAME only if no instance has an IP.
     const isAlias = elsewhere && instances.every(({ host }) => !parseIp(host));
     if (!elsewhere || !isAlias) return;
     this.#writeName(name, TYPE.CNAME, elsewhere.name);
@@ -183,7 +190,10 @@ export class Responder {
     return found.length > 0 ? RCODE.ok : RCODE.noName;
   }
 
-  /** The suffix of a name that an answer generates. In Consul's domain it includes the datacenter, as in Consul. */
+  /**
+   * Returns the suffix for the host names that we generate for a member. It is normally `domain`. In the domain
+   * `consul` it is `<datacenter>.consul`, as in Consul.
+   */
   #placeOf(member: string, domain: string): string {
     const datacenter = domain === 'consul' ? this.#names.datacenterOf(member) : undefined;
     return datacenter !== undefined && /^[\w-]{1,63}$/.test(datacenter) ? `${datacenter}.${domain}` : domain;

@@ -24,8 +24,8 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
 }
 
 /**
- * Standard input of a script: a member in each line with its name, address, role and tags, or the payload of
- * an event.
+ * Builds a script's standard input. For a member event it has one line per member, with the name, address, role and
+ * tags. For a user event it is the payload.
  */
 export function input(trigger: Trigger): string | Uint8Array {
   if (trigger.event !== 'user') return trigger.members.map(line).join('');

@@ -50,7 +50,7 @@ export class Dispatcher {
     this.#onFault = onFault;
   }
 
-  /** Throws an HttpError when the request is refused on its head alone. */
+  /** Routes and authorizes a request before its body is read. Throws an HttpError when the request is refused. */
   begin(head: RequestHead): Exchange {
     const { path, query } = split(head);
     if (this.channels.has(path)) {
@@ -90,7 +90,10 @@ export class Dispatcher {
     };
   }
 
-  /** No `await`, because thousands of requests may wait here, and each suspended function would retain its request. */
+  /**
+   * Runs a route, and turns its errors into responses. It uses then() instead of `await`, because thousands of requests
+   * may wait here, and each suspended async function would keep its request in memory.
+   */
   #run(route: Route, request: HttpRequest): Promise<HttpResponse> {
     const { method, path } = request;
     return answerOf(route, request).then(

@@ -171,7 +171,7 @@ function hostName(host: string): string {
     .toLowerCase();
 }
 
-/** Whether a page of this origin was loaded from this host and port. */
+/** Whether the Origin header names the same host and port as the Host header. */
 function isSameHost(origin: string, host: string): boolean {
   return URL.canParse(origin) && new URL(origin).host === host.toLowerCase();
 }

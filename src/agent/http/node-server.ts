@@ -141,7 +141,7 @@ export class NodeServer implements ServerFace {
       // Not awaited: thousands of requests may wait for an answer, and each suspended call would retain its variables.
       void exchange.run(body, caller).then((answer) => this.#write(response, answer, caller));
     } catch (error) {
-      // The client has disconnected, so there is nobody to notify.
+      // Any error other than an HttpError means that the client has disconnected, so there is nobody to answer.
       if (!(error instanceof HttpError)) return void response.destroy();
       await this.#write(response, refusal(error), caller);
       // The rest of the body must be drained before the next request. The usual request timeout applies.

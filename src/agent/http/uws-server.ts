@@ -322,7 +322,7 @@ async function freePort(host: string): Promise<number> {
 }
 
 interface Counter {
-  /** Runs an upgrade, which takes the connection out of the count of requests. */
+  /** Calls `run`, which upgrades a connection to a WebSocket. The connection then counts as a viewer, not a request. */
   upgrade(run: () => void): void;
   viewerClosed(): void;
 }
@@ -341,7 +341,8 @@ function countConnections(app: UwsApp, max: number): Counter {
       const before = requests;
       run();
       viewers++;
-      // Some versions notify the filter of an upgrade, others do not.
+      // The upgraded connection no longer counts as a request. Some versions of uWebSockets.js have reported that by
+      // calling onChange() during run(). With the other versions, decrement the count here.
       if (requests === before) requests--;
     },
     viewerClosed: () => {

@@ -4,8 +4,8 @@ import { firstStatement, readDocument } from './document.ts';
 import { InputError, mistake, NOT_UTF8, type Text, type Warn } from './text.ts';
 
 /**
- * The minimum length of a token on a line with several words. A shorter word there is probably prose, and must not
- * become a guessable token.
+ * If a line of a token file has several words, each must be at least this long, or the line is refused. A shorter word
+ * is probably prose, and must not become a guessable token.
  */
 const TOKEN_CHARACTERS_MIN = 16;
 

@@ -11,8 +11,8 @@ export interface SyntaxMember {
   readonly offset: number;
   readonly value: Syntax;
   /**
-   * True for a block, object or list of HCL. Repeating such a member under one name forms a list; for other members,
-   * the last one wins.
+   * True when the value is an HCL block, object or list. If its key is repeated, the values are then collected into a
+   * list. When this is false, the last value of a repeated key wins.
    */
   readonly appends: boolean;
 }

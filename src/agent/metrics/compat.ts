@@ -33,7 +33,10 @@ export function compatMetrics(like: CompatName, stats: ClusterStats): Metric[] {
   ];
 }
 
-/** What memberlist and Serf count, as go-metrics names it: without units, times in milliseconds. */
+/**
+ * The metrics of memberlist and Serf, named as their library go-metrics names them. The names have no unit suffix, and
+ * times are in milliseconds.
+ */
 function hashicorpMetrics(prefix: string, { members, health, engine, transport }: ClusterStats): Metric[] {
   const { join, update, alive, suspect, dead, leave } = engine.memberEvents;
   const { counts, sumMs } = engine.roundTrips;

@@ -58,8 +58,8 @@ export class FormerMembers implements Source {
    * addresses are left out, because they may belong to another cluster by now.
    */
   async find(): Promise<string[]> {
-    // Always ask the former members on the first attempt, even after a successful join: the seed may have restarted
-    // too, and know nobody else.
+    // Stop looking for the former members once we know another member, but never on the first attempt. A successful
+    // join does not prove that we are back in the cluster: the seed may have restarted too, and know nobody else.
     if (this.#hasAsked && this.#cluster.members().length > 1) this.#sought = [];
     this.#hasAsked = true;
     const absent = this.#sought.filter(([name]) => this.#cluster.member(name)?.status !== 'alive');

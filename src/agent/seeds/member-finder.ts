@@ -57,8 +57,8 @@ export class MemberFinder {
   async #attempt(): Promise<void> {
     const found = await Promise.all(this.#sources.map((source) => this.#ask(source)));
     if (this.#isStopped) return;
-    // A source may give a host without a port, and a join then tries the default port and ours. So a member on one of
-    // these ports also counts as known under its bare host.
+    // A source may give a host without a port. Joining such a host tries the default port and our own port. So if a
+    // member uses one of these two ports, its bare host counts as a known address too.
     const ownPort = this.#cluster.self.port;
     const known = new Set(
       this.#cluster

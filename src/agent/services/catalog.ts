@@ -78,8 +78,8 @@ export class Catalog {
   }
 
   /**
-   * The instances of a service, whatever the letter case of its name. With `near`, the instances of each spelling are
-   * sorted by distance.
+   * The instances of a service, whatever the letter case of its name. With `near` they are sorted by distance, but
+   * separately for each spelling of the name, such as `web` and `Web`.
    */
   instancesOf(service: string, near = false): readonly Instance[] {
     const lower = service.toLowerCase();

@@ -1,13 +1,17 @@
 import type { ClusterMap } from '../../index.ts';
 
 /**
- * How long to wait for the comparison with all chosen members, ms. After that, a comparison with one member is enough.
+ * How long to wait for map.synced(), which compares the map with several members, ms. After that, a complete exchange
+ * with any one member is enough.
  */
 const ALL_MS = 2000;
-/** Number of members that are asked concurrently after that time. */
+/** Once ALL_MS has passed, each round starts an exchange with this many members at once. */
 const ASKED_MAX = 3;
 
-/** Resolves when the map has the records of another member, or there is none. A blocked member only causes a delay. */
+/**
+ * Resolves when the map has received the records of another member, or when no other member has the map. A member whose
+ * application is blocked only causes a delay, because later rounds ask other members.
+ */
 export async function caughtUp(map: ClusterMap): Promise<void> {
   const compare = async (peer: string): Promise<void> => {
     const { isComplete, needsFull } = await map.exchange(peer);

@@ -16,7 +16,9 @@ export class KvFiles {
   readonly #log: AgentLog;
   readonly #all: SavedFile;
   readonly #recent: SavedFile;
-  /** The recent keys, each with the number of its last write. */
+  /**
+   * The keys that belong in `kv.recent`. Each maps to the value that the counter #writes had at the key's last write.
+   */
   readonly #keys = new Map<string, number>();
   #writes = 0;
   /** True while `kv.recent` has keys from the agent's previous run that `kv.snapshot` may lack. */

@@ -27,7 +27,10 @@ export interface KvEntry {
   readonly value: Uint8Array;
   /** Up to 64 bits; a bigint only beyond Number.MAX_SAFE_INTEGER. */
   readonly flags: number | bigint;
-  /** When it was written, ms since 1970. It grows with each write, whatever the clocks say. */
+  /**
+   * The times of the key's first and last write, ms since 1970. `modifiedAt` grows with each write, even if the
+   * writer's clock is behind.
+   */
   readonly createdAt: number;
   readonly modifiedAt: number;
 }
@@ -50,8 +53,8 @@ export class KvStore {
   }
 
   /**
-   * Makes this agent a replica. With `keep` it begins with the keys on disk, and saves them there. Resolves when the
-   * keys of the other members are here, or after a few seconds with the keys that have arrived by then.
+   * Opens the store, which makes this agent one of its replicas. If `keep` is given, the store starts with the keys on
+   * disk, and saves its changes there. Resolves when the other members' keys have arrived, or else after a few seconds.
    */
   open(keep?: (map: ClusterMap) => KvFiles): Promise<ClusterMap> {
     this.#opening ??= this.#open(keep);

@@ -98,8 +98,8 @@ export class ServiceSources {
       }
     };
     for (const service of services) await this.#services.register(service, 'program').catch((err) => errors.push(err));
-    // Retry the checks with an unknown service after the settings are applied. A program may have added a check to a
-    // service from the settings, or put such a service into maintenance.
+    // A check cannot be registered before its service, so retry such checks after the settings are applied. A program
+    // may have added a check to a service from the settings, or put such a service into maintenance.
     const later = checks.filter((check) => !registerCheck(check));
     await this.apply(settings);
     for (const check of later) registerCheck(check);

@@ -10,11 +10,11 @@ const COPY_MS = 500;
 const ROUNDS = 3;
 /** Pause before a busy member is asked again, ms. */
 const BUSY_MS = 10;
-/** Up to this many other members are all given a copy. With more, an exchange with each would cost too much. */
+/** If the map has at most this many other members, each gets a copy. With more members, that would cost too much. */
 const ALL_MAX = 8;
 /**
- * In a larger cluster the others get the write by normal replication, which takes at most this long without packet
- * loss, ms.
+ * With more than ALL_MAX other members, a write waits this long before it is acknowledged, ms. Without packet loss,
+ * normal replication reaches the members that got no direct copy within this time.
  */
 const SPREAD_MS = 400;
 
@@ -66,7 +66,7 @@ export class WriteCopies {
   #choose(): string[] {
     const { peers } = this.#map;
     const answering = peers.filter((name) => !this.#late.has(name));
-    // If all members are overdue, try them anyway: a member may be back before its overdue exchange has noticed that.
+    // If all members are in #late, try them anyway. One may have recovered although its old exchange has not ended yet.
     const left = answering.length > 0 ? answering : [...peers];
     if (peers.length <= ALL_MAX) return left;
     const zoneOf = (name: string): string | undefined => {

@@ -19,7 +19,10 @@ export function unseenKeys(keysFile: string, keys: readonly string[]): string[] 
   return history ? keys.filter((key) => !history.includes(digestOf(key))) : [];
 }
 
-/** Adds keys to the history. If the history is created now, the keys in `mayBeRetired` are added too. */
+/**
+ * Adds `keys` to the history. If there is no history yet, it also adds the keys in `mayBeRetired`. An earlier rotation
+ * may have retired those, so they must not be mistaken for new keys later.
+ */
 export async function recordKeys(
   keysFile: string,
   keys: readonly string[],

@@ -77,7 +77,7 @@ export function parsed(expected: string, parse: (text: string) => unknown): Kind
   });
 }
 
-/** `synonyms`: what other programs call the choices, in lower case. */
+/** One of a fixed list of words. `synonyms` maps other programs' words, in lower case, to these choices. */
 export function choice<const T extends string>(
   choices: readonly T[],
   synonyms: Readonly<Record<string, NoInfer<T>>> = {},
@@ -122,7 +122,7 @@ export function listenAddress(needsPort = false): Kind<string> {
   });
 }
 
-/** Several texts of the kind `item`. `split` takes apart a text that holds several. */
+/** A list of strings, each of the kind `item`. `split` divides a string that contains several items. */
 export function list(
   item: Kind<string> = text(),
   split: (text: string, place: Place) => readonly string[] = parseList,

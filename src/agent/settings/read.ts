@@ -114,8 +114,8 @@ class SettingsReader {
   }
 
   /**
-   * Warns about the skipped files of settings folders, except for those that a setting names. Such a file is in use,
-   * although it holds no settings.
+   * Warns about the files in settings folders that were skipped. There is no warning for a file that a setting refers
+   * to, such as the keys file, because that file is in use although it holds no settings.
    */
   #nameSkipped({ keysFile, httpTokens, httpCertificate, httpKey, dataDir }: Settings): void {
     const history = keysFile && historyPath(keysFile);

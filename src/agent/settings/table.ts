@@ -80,8 +80,8 @@ export const SETTINGS = {
         'an address such as 10.0.0.7 or web-1:7946, dns+host, dnssrv+name, exec=command or k8s=service',
         (way) => parseSource(way) ?? parseHostPort(way, DEFAULT_PORT, ''),
       ),
-      // Do not split an `exec=` command, which may contain commas. In a variable, commas always separate, because a
-      // variable cannot be repeated.
+      // A flag or a file entry that starts with `exec=` is not split, because the command may contain commas. An
+      // environment variable is always split into seeds, because it cannot be repeated to give several.
       (ways, { source }) => (source !== 'variable' && /^\s*exec=/.test(ways) ? [ways] : seedsIn(ways)),
     ),
     group: 'cluster',

@@ -5,8 +5,8 @@ import type { AgentLog } from '../log.ts';
 /** A change that nobody waits for is saved after this time, ms. Many changes then share one write. */
 const DELAY_MS = 1000;
 /**
- * The delay is at least this many times the duration of the last write, so that saving a large file takes only a tenth
- * of the time.
+ * The delay before a write is at least this many times the duration of the last write. So the agent spends at most
+ * about a tenth of its time saving a large file.
  */
 const DELAY_PER_WRITE = 10;
 /** The pause before a failed write is repeated doubles up to this, ms. */
@@ -14,7 +14,7 @@ const RETRY_MS_MAX = 8000;
 
 export const NOT_SAVED = 'it is not on disk yet';
 
-/** The headers for the answer to a write that is in effect, but that a crash could still lose. */
+/** The warning header for the response to a write that has taken effect, but that a crash could still lose. */
 export function warningHeaders(problems: readonly string[]): Record<string, string> {
   return problems.length > 0 ? { 'x-hearsay-warning': problems.join('; ') } : {};
 }

@@ -56,7 +56,7 @@ export class Systemd {
 
   /** The agent reads its settings again. Call reloaded() when that is done. */
   reloading(): void {
-    // systemd compares the time with that of its signal (Type=notify-reload).
+    // With Type=notify-reload, systemd uses the timestamp to check that this reload began after it sent its signal.
     this.#notify(`RELOADING=1\nMONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`);
   }
 

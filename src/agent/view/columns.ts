@@ -5,7 +5,7 @@ const STATES: Readonly<Record<Member['status'], StateLetter>> = { alive: 'a', su
 const FORGOTTEN: StateLetter = '-';
 /** A round trip is sent to viewers again only when it has changed by at least this fraction. */
 const TRIP_SHARE = 0.1;
-/** Up to this many empty rows and unused dictionary entries never count as waste. */
+/** The ids are never reassigned (see isWasteful) unless the empty rows, or the entries of a dictionary, exceed this. */
 const WASTE_MIN = 1000;
 
 /** What viewers receive about one member. */
@@ -122,7 +122,8 @@ export class Columns {
       const id = this.idOf(name);
       const row = this.#rows[id];
       const trip = Math.round(100 * ms);
-      // Skip members that are gone, because their estimate changes only with the drift of our own coordinate.
+      // Skip small changes. Also skip failed ('f') and left ('l') members, because their estimate changes only with the
+      // drift of our own coordinate.
       if (!row || row.state === 'f' || row.state === 'l' || Math.abs(trip - row.trip) <= TRIP_SHARE * row.trip)
         continue;
       row.trip = trip;

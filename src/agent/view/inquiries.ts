@@ -4,8 +4,8 @@ import type { Clock } from '../../util/clock.ts';
 /** Interval between two inquiries, ms. */
 const LOOK_MS = 10_000;
 /**
- * The interval between inquiries while the last answers are stale, ms. They are stale when the member count has changed
- * by more than CHANGED_SHARE since then.
+ * The shorter interval between inquiries that applies while the last answers are stale, ms. Answers are stale when the
+ * member count has changed by more than the fraction CHANGED_SHARE since they were requested.
  */
 const LOOK_AGAIN_MS = 1000;
 const CHANGED_SHARE = 0.01;
@@ -40,7 +40,7 @@ export class Inquiries {
   /** Suspicions that had not ended when the engine was asked last. */
   waiting: readonly SuspicionReport[] = [];
 
-  /** `onUpdate`: called when there is a result to take. `living`: the number of living members. */
+  /** `onUpdate` is called when a new result is available. `living` returns the current number of living members. */
   constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onUpdate: () => void, living: () => number) {
     this.#living = living;
     this.#cluster = cluster;

@@ -134,7 +134,8 @@ function without(point: Vector, axis: Vector): Vector {
 /** The direction in which the points differ most: the first principal axis, by power iteration. */
 function longestAxis(points: readonly Vector[]): Vector {
   const size = points[0]?.length ?? 0;
-  // A start vector that is not orthogonal to the axis of any symmetric set of points.
+  // Power iteration fails if its start vector is orthogonal to the principal axis. The components of this one all
+  // differ, so that symmetric sets of points do not cause that.
   let axis: Vector = Array.from({ length: size }, (_, i) => 1 / (i + 1));
   for (let step = 0; step < STEPS; step++) {
     const next = new Array<number>(size).fill(0);

@@ -87,7 +87,10 @@ export function ownerless({ unavailable, hosts }: ShardsSummary): number {
   return unavailable - inHandoff.size;
 }
 
-/** What makes the headline red and `hearsay shards` exit with 1. */
+/**
+ * Lists the problems of a set of shards. Any problem turns the dashboard's headline red, and makes `hearsay shards`
+ * exit with 1.
+ */
 export function problemsOf(summary: ShardsSummary): string[] {
   const { name, isSingleton, losses } = summary;
   const unavailable = ownerless(summary);

@@ -10,7 +10,9 @@ const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];
 const RUMOR_MS = 2000;
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 250;
-/** An update that is this many times slower than expected counts as one that will not arrive any more. */
+/**
+ * After this many times the expected spreading time, a member that still lacks an update is assumed never to get it.
+ */
 const TIMEOUT_FACTOR = 3;
 /** Points of the expected curve. */
 const POINTS = 40;
@@ -19,7 +21,7 @@ const EULER = 0.5772;
 
 export type SpreadKind = Spread['news'];
 
-/** Follows how an update reaches the members. However many viewers ask, the members are asked once. */
+/** Tracks how an update spreads to the members. Viewers share the result, so more viewers cause no more queries. */
 export class SpreadWatch {
   readonly #cluster: Cluster;
   readonly #clock: Clock;

@@ -30,7 +30,7 @@ export const CHANGE_MS = 250;
 const UNWATCHED_MS = 5000;
 /** A viewer hears something at least this often. */
 const HEARTBEAT_MS = 2000;
-/** How long a snapshot is reused after there have been changes, ms. Viewers get those changes separately. */
+/** How long an outdated snapshot is still served, ms. That is safe because viewers also get the changes since then. */
 const SNAPSHOT_MS = 1000;
 /** Changes since the snapshot that are kept for new viewers. */
 const RECENT_MAX = 64;
@@ -41,7 +41,10 @@ const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answ
 
 const compress = promisify(gzip);
 
-/** An event that has not been sent yet. Its member may have no id before the members are read. */
+/**
+ * An event that has not been sent to viewers yet. It refers to its member by name, because a new member gets its id
+ * only when the member list is next read.
+ */
 interface Happening extends Omit<LiveEvent, 'id'> {
   /** '' when it is about no member. */
   readonly name: string;
@@ -278,7 +281,10 @@ export class View implements Channel {
     this.#recent = [];
   }
 
-  /** Starts a new run. Viewers notice the changed `run`, and fetch a new snapshot. */
+  /**
+   * Gives all members new ids, which frees the rows of removed members. It also changes `run`, which tells viewers that
+   * their ids are invalid and that they must fetch a new snapshot.
+   */
   #beginAnew(): void {
     const before = this.#columns;
     this.#columns = new Columns();

@@ -115,8 +115,8 @@ function times(count: number, work: (subject: TableSubject) => number): (subject
 }
 
 /**
- * Work on all members. It is repeated for small tables, so that a run is long compared with the clock's
- * resolution.
+ * Makes a case whose `work` processes all members. For small tables the work is repeated, so that a run is long
+ * compared with the clock's resolution.
  */
 function perMember(name: string, members: number, work: (subject: TableSubject, out: Uint8Array) => number): BenchCase {
   const repeats = Math.ceil(1000 / members);

@@ -53,7 +53,8 @@ export async function join(
   );
   terminal.heading('Joining', 'every node knows one other; gossip tells it the rest');
 
-  // Watch from the first start on, because nodes learn of members while others are still starting.
+  // Count the running members that are wrongly declared dead. Listen before the first node starts, because nodes learn
+  // of members while others are still starting.
   measured.wronglyDead = 0;
   const wrong = new Set<string>();
   fleet.listen((_, event, subject) => {

@@ -116,7 +116,8 @@ export async function runGossip(options: GossipOptions): Promise<number> {
     await broadcast(show, measured);
     const victim = await silentFailure(show, measured);
     await recover(show, measured, victim);
-    // Only a profile with the ring observes crashes. Wait first, because the recovered member's neighbours take up to
+    // Show the crash only if the profile has the ring (ringIntervalMs > 0), because a crash is observed through the
+    // connections between ring neighbours. Wait first: the neighbours of the member that has just recovered take up to
     // one interval to connect to it.
     if (config.ringIntervalMs > 0) {
       await pause(fleet, 2 * config.ringIntervalMs, signal);

@@ -134,7 +134,8 @@ export const acts: readonly Act[] = [
       const tookMs = performance.now() - backMs;
       const after = elm.cluster.self.incarnation;
       if (seen.dead.size > 0) throw new Error('elm was declared dead although it could refute');
-      // Before the next part, wait until elm's suspicions of the others are refuted too.
+      // The member elm may have come to suspect the others too. Wait until all suspicions are refuted, so that they do
+      // not disturb the next part.
       const peers = fleet.running;
       await wait(stage, 'all suspicions being refuted', () => peers.every(isCalm));
       seen.forget();

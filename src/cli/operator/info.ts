@@ -25,8 +25,8 @@ export function infoCommand(): Command {
     .action(async (flags: InfoFlags) => {
       const agent = await connect(flags);
       const { Stats, DebugConfig } = await agent.json<Self>('GET', '/v1/agent/self');
-      // Keep only our own settings, which have a source. With --consul-compat the answer also has some of Consul's
-      // fields.
+      // With --consul-compat, DebugConfig also contains some of Consul's fields. Keep only hearsay's own settings,
+      // which are the entries that have a `from` field.
       const settings = Object.fromEntries(Object.entries(DebugConfig).filter(([, { from }]) => from !== undefined));
       if (flags.format === 'json') printJson(flags.settings ? settings : Stats);
       else if (flags.settings) process.stdout.write(settingRows(settings));

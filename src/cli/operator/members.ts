@@ -169,7 +169,8 @@ function memberRows(members: readonly ShownMember[]): string {
 }
 
 /**
- * Formats a member's tags. For a member with a zone it omits the tag `started`, which is meant only for other members.
+ * Formats a member's tags. For a member with a zone it omits the tag `started`, which is internal data for other
+ * members and of no use to an operator.
  */
 function tagsText(tags: Readonly<Record<string, string>>): string {
   const isInZone = zoneNameOf({ tags }) !== undefined;

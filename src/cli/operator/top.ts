@@ -81,7 +81,7 @@ class Top {
     process.stdout.on('resize', () => this.#draw());
     this.#draw();
     let ticks = 0;
-    // The displayed times grow, so the screen is drawn at least once a second.
+    // Redraw once a second (every fourth tick) even without a change, because the screen shows elapsed times.
     this.#timer = setInterval(() => {
       if (++ticks % 4 === 0 || !this.#isDrawn) this.#draw();
     }, DRAW_MS);

@@ -36,8 +36,8 @@ export function calledFromHere(error: unknown): unknown {
 }
 
 /**
- * Calls `stop` when the signal is aborted. The returned function removes this listener, because a signal may
- * live longer than many clusters.
+ * Calls `stop` when the signal is aborted. Returns a function that removes the listener. Call it when the cluster
+ * stops, because one signal may outlive many clusters and would otherwise accumulate their listeners.
  */
 export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
   signal.addEventListener('abort', stop, { once: true });

@@ -22,8 +22,8 @@ export interface RuntimeCommands {
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
   /**
-   * Without `wantsReport` the broadcast is answered at once, and counts all other members as unconfirmed. A batch has
-   * one result, or one for each message.
+   * Sends a broadcast. Unless the options have `wantsReport`, the answer comes at once, and counts all other members as
+   * unconfirmed. For a batch of messages, the answer is either one Delivery for all of them or one for each.
    */
   broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery | Delivery[] };
   /** With `hasTopic` the data is a frame of the layer `topics`. */
@@ -40,7 +40,7 @@ export interface RuntimeCommands {
   suspicions: { args: []; answer: readonly SuspicionReport[] };
   /** Names of the members that failed at least this many ms ago. */
   failed: { args: [olderThanMs: number]; answer: readonly string[] };
-  /** Announces that these failed members have left. Returns how many of them had failed. */
+  /** Announces that the named failed members have left. Returns how many of them really were in the failed state. */
   giveUp: { args: [names: readonly string[]]; answer: number };
   /**
    * Answers once the runtime has processed all earlier commands and its event loop has run another iteration. A worker
@@ -107,7 +107,7 @@ export interface Bridge {
   ): Promise<RuntimeCommands[K]['answer']>;
   /** Commands for the links to other members. They have no answer. */
   drivePeerLinks(commands: readonly LinkCommand[]): void;
-  /** Calls `run` in the next iteration of the event loop. Default: `soon` of the clock. */
+  /** Calls `run` in the next iteration of the event loop. If this method is absent, the clock's soon() is used. */
   nextPass?(run: () => void): void;
   members(): readonly MemberInfo[];
   member(name: string): MemberInfo | undefined;

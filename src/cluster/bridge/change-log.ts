@@ -7,7 +7,10 @@ import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
 
 /** Maximum number of changes in a run. The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
-/** Buffer size that is kept, in words: enough for a run of typical members. Any excess is freed after use. */
+/**
+ * The normal size of the buffer, in words: enough for one run (see Changes) of typical members. If the buffer has grown
+ * beyond this, the excess is freed after use.
+ */
 const WORDS_KEPT = 64 * RUN_CHANGES;
 
 /**
@@ -34,7 +37,10 @@ export class ChangeLog implements MemberLog {
   readonly #noted = new Int32Array(256);
   #notedCount = 0;
   #notedType: RowEventName = 'join';
-  /** The engine has reported the records in [#runAt, #at), but takeRun() has not returned them yet. */
+  /**
+   * The current run occupies #words[#runAt, #at). These are the records whose events the engine has reported, but which
+   * takeRun() has not returned yet.
+   */
   #runAt = 0;
   #at = 0;
   #count = 0;
@@ -82,8 +88,8 @@ export class ChangeLog implements MemberLog {
   }
 
   /**
-   * Adds up to `count` of the engine's reported records to the run, and returns how many. Stops after the first record
-   * that matches `wanted`, and sets `found` to its member.
+   * Extends the current run by up to `count` records whose events the engine has reported. Returns the number added. It
+   * stops early after a record that matches `wanted`, and sets `found` to that record's member.
    */
   next(count: number, wanted: Wanted): number {
     const words = this.#words;

@@ -107,7 +107,10 @@ export async function surveyKeys(port: KeyPort): Promise<KeySurvey> {
 class Change {
   readonly #port: KeyPort;
   readonly #isForced: boolean;
-  /** The members that refused a step, and below it those that are unreachable. Both map the name to the reason. */
+  /**
+   * `refusing` has the members that refused a step, and `#unreachable` those that could not be reached. Both map a
+   * member's name to the reason.
+   */
   readonly refusing = new Map<string, string>();
   readonly #unreachable = new Map<string, string>();
 
@@ -140,7 +143,8 @@ class Change {
   async ask(data: Uint8Array): Promise<Map<string, Uint8Array>> {
     const { members, ask, failed } = this.#port;
     const done = new Map<string, Uint8Array>();
-    // Members may join in the meantime. One that was silent in an earlier step is not waited for again.
+    // The members still to ask. The list is recomputed for each round, because members may join in the meantime. A
+    // member that was silent in an earlier step is not waited for again.
     const left = (): string[] => members().filter((name) => !done.has(name) && this.#unreachable.get(name) !== SILENT);
     for (let to = left(); to.length > 0 && !this.isBlocked; to = left()) {
       const { answers, silent } = await ask({ to, requestKind: REQUEST_KIND.keys, data, timeoutMs: STEP_TIMEOUT_MS });

@@ -6,7 +6,9 @@ import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import { concatBytes, totalLength } from '../../util/bytes.ts';
 
 const HEAD_BYTES = 8;
-/** Above this size, the extra copy costs more than cloning the objects, bytes. */
+/**
+ * Maximum size of a record that is packed, bytes. For a larger one, the extra copy costs more than cloning the objects.
+ */
 const DATA_BYTES_MAX = 2048;
 
 /**

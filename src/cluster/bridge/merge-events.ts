@@ -11,7 +11,10 @@ interface Timeline {
   hasUpdate: boolean;
   status: MemberEventName | undefined;
   work: 'stall' | 'resume' | undefined;
-  /** A 'revised' is delivered only if the member has no other pending event. */
+  /**
+   * True after a 'revised' event, which tells replicated maps that the member's row has changed. That event is
+   * delivered only if the member has no other pending event.
+   */
   isRevised: boolean;
   last: MemberInfo;
 }

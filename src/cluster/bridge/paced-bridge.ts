@@ -14,11 +14,13 @@ import type { BroadcastMode } from './delivery.ts';
  * work.
  */
 const CALLS_PER_TURN = 32;
-/** This many messages of a batch cost the engine about as much as one call. */
+/**
+ * For pacing, this many messages of a broadcast batch count as one call, because they cost the engine about as much.
+ */
 const MESSAGES_PER_CALL = 64;
 /** Maximum number of open send() streams to one member. This is half of what a member accepts from one machine. */
 const STREAMS_PER_MEMBER = 16;
-/** When a stream fails and its member has accepted no stream for this long, the member counts as unreachable, ms. */
+/** A member counts as unreachable when a stream to it fails and no stream to it has succeeded for this long, ms. */
 const UNREACHABLE_MS = 1000;
 /** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per call, bytes. */
 export const SEND_QUEUE_BYTES = 1024 * 1024 * 1024;
@@ -178,7 +180,8 @@ export class PacedBridge implements Bridge {
       (error: unknown) => {
         lane.open--;
         reject(error);
-        // Fail the waiting streams too, or each would run into the same timeout, 16 at a time.
+        // If the member is unreachable, also fail the calls that wait for a stream to it. Otherwise they would all run
+        // into the same timeout, STREAMS_PER_MEMBER at a time.
         const isUnreachable =
           (error as HearsayError).code === 'ERR_STREAM_FAILED' && this.#clock.now() - lane.workedMs >= UNREACHABLE_MS;
         if (isUnreachable) while (lane.waiting.size > 0) lane.waiting.shift()?.reject(error);
@@ -187,7 +190,7 @@ export class PacedBridge implements Bridge {
     );
   }
 
-  /** True when no call waits here, and no broadcast in the engine. */
+  /** True when no call is queued here, and no broadcast is still in flight at the engine. */
   get #isDrained(): boolean {
     for (const { key, waiting } of this.#lanes.values()) if (key === 'broadcast' || waiting.size > 0) return false;
     return true;

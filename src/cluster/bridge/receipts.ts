@@ -7,8 +7,8 @@ const AWAITED = 1;
 /** Bytes of this memory. */
 export const RECEIPTS_BYTES = 8;
 /**
- * Payloads of at least this many bytes get their receipt at once, because they count noticeably against the outbox's
- * limit.
+ * For a payload of at least this many bytes, the engine is woken as soon as the program has taken it. Until then the
+ * payload counts against the byte limit of EventOutbox, and uses a noticeable part of it.
  */
 const PROMPT_FROM_BYTES = 16_384;
 
@@ -43,7 +43,7 @@ export class Receipts {
         untaken.shift()?.taken();
       }
       Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
-      // Check again: if the program took a batch just before the flag was set, it sends no message to wake us.
+      // Check again, because if the program took a batch just before AWAITED was set, it sends no message to wake us.
     } while (this.#hasUncollected);
   }
 

@@ -8,8 +8,8 @@ const STEP_MS = 10;
 const TRIES = 5;
 
 /**
- * Which members answered a ping, with their round trips, and which did not. These are lists, because they are
- * sent to another thread.
+ * Which members answered a ping, with their round trips, and which did not. Both fields are flat lists, because the
+ * result is sent to another thread.
  */
 export interface RollCall {
   readonly trips: Distances;

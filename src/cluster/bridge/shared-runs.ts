@@ -1,4 +1,7 @@
-/** Bytes of shared memory: enough for the two runs of typical members that can be in flight. */
+/**
+ * The size of the shared memory, bytes. A run is a batch of member events (change-log.ts), and at most two runs are in
+ * flight. This size holds two runs if the members' names and metadata have typical lengths.
+ */
 export const SHARED_RUNS_BYTES = 256 * 1024;
 /** Word 0 counts the unread runs. The runs follow, each preceded by its length. */
 const UNREAD = 0;

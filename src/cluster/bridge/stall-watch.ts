@@ -53,7 +53,8 @@ export class StallWatch {
       this.#ask();
       this.#cancel = this.#clock.after(this.#stallAfterMs, () => this.#look());
     } else {
-      // Wait a little longer: if the whole process was paused, the application is about to answer.
+      // No answer yet. Wait a little longer before reporting a stall: if the whole process was paused and has just
+      // resumed, the application is about to answer.
       this.#cancel = this.#clock.after(this.#stallAfterMs / 4, () => this.#decide());
     }
   }

@@ -22,7 +22,10 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
   }));
 }
 
-/** A change of the epoch below this value is treated as jitter between the wall clock and the engine's clock, ms. */
+/**
+ * The epoch is the wall-clock time at which the engine's clock was 0. If it changes by less than this, the change is
+ * treated as jitter between the two clocks, ms.
+ */
 const EPOCH_JITTER_MS = 1000;
 
 /**

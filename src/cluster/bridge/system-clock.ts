@@ -9,7 +9,8 @@ const noRequest = new AsyncResource('hearsay');
  * requests. Its callbacks must therefore not see the AsyncLocalStorage of the one request that happened to schedule it.
  */
 export function outsideRequests<T>(step: () => T): T {
-  // Use a new resource, because a listener may call enterWith() on the resource in which it runs.
+  // Run `step` in a fresh AsyncResource instead of `noRequest` itself. A listener may call
+  // AsyncLocalStorage.enterWith(), which would otherwise attach its store to the shared `noRequest` for good.
   return noRequest.runInAsyncScope(() => new AsyncResource('hearsay')).runInAsyncScope(step);
 }
 

@@ -1,6 +1,6 @@
 import { outsideRequests } from '../bridge/system-clock.ts';
 
-/** Maximum number of events in one turn of the event loop, and the longest turn, ms. */
+/** In one turn of the event loop, delivery stops after SLICE_EVENTS events or after SLICE_MS, whichever comes first. */
 const SLICE_EVENTS = 256;
 const SLICE_MS = 1;
 
@@ -56,7 +56,7 @@ export class EventBatcher<T> {
         left = slice.every(this.#deliverInTime) ? left - slice.length : 0;
       }
     } finally {
-      // Continue even when a listener has thrown, because the others still need their events.
+      // This is in `finally`, so that the remaining events are delivered even when a listener has thrown.
       if (this.#hasNext()) setImmediate(() => this.#turn());
       else {
         this.#scheduled = false;
@@ -75,7 +75,7 @@ export class EventBatcher<T> {
     return this.#now() < this.#endMs;
   };
 
-  /** Removes delivered batches. The next event is then at #at in the first one. */
+  /** Removes the fully delivered batches, and returns true if an event remains. It is at #at in the first batch. */
   #hasNext(): boolean {
     const batches = this.#batches;
     while (batches.length > 0 && this.#at >= (batches[0] as Batch<T>).events.length) {

@@ -25,7 +25,9 @@ export function logMember(logger: Logger, cluster: string, event: MemberEventNam
   logger[level]({ cluster, event, member: name, address, ...(failure && { failure }) }, message);
 }
 
-/** Another process claims the name of a member. When it is our own name, the runtime has already warned. */
+/**
+ * Logs that another process claims a member's name. If it is our own name, the runtime has already logged a warning.
+ */
 export function logConflict(logger: Logger, cluster: string, { member, other }: Conflict): void {
   if (!member.isSelf) logger.warn({ cluster, member: member.name, other }, 'name conflict');
 }

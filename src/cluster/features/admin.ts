@@ -40,8 +40,8 @@ const TIMEOUT_MS = 2000;
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
 /**
- * Maximum number of times that a step pauses for its updates to be sent. Other updates may keep the gossip queue full
- * forever.
+ * After each step, pruning pauses until the gossip queue is short again, but at most this many times. The limit is
+ * needed because other updates may keep the queue full forever.
  */
 const PRUNE_PAUSES_MAX = 50;
 

@@ -55,7 +55,10 @@ export class AskRouter {
     }
   }
 
-  /** Waits for a free place in the layer. Resolves with true when a finished call passes its place on to this call. */
+  /**
+   * Waits until fewer than ASKS_MAX requests are open in the layer. Resolves with true when a finished request passes
+   * its place on to this one, and with false after `waitMs`.
+   */
   #enter(waitMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (hasPlace: boolean): void => {

@@ -28,8 +28,8 @@ import { zoneNameOf } from './zone-name.ts';
 /** Name of the map in which hosts announce themselves. */
 const HOSTS_MAP = 'hearsay.shards';
 /**
- * The options of the hosts' map. Its records are small. A member that has missed a record sends calls to the wrong host
- * first, until the next anti-entropy exchange.
+ * The options of HOSTS_MAP. The limits are low because its records are small. Anti-entropy runs often, because a member
+ * that has missed a record sends its calls to the wrong host first until the next exchange.
  */
 const MAP_OPTIONS: MapOptions = {
   gossipIntervalMs: 100,
@@ -68,7 +68,9 @@ export class ClusterShards {
   readonly #opened = new Map<string, Shards | Singleton>();
   readonly #interceptors = new Interceptors();
   readonly #lostZones = new Set<string | undefined>();
-  /** The count of discarded states when the drain of all shards began. */
+  /**
+   * The value of #statesLost when drain() began. assertNoLoss() compares with it to find what the drain has discarded.
+   */
   #lostBeforeDrain: number | undefined;
   #groups: Groups | undefined;
 

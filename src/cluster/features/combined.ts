@@ -42,7 +42,7 @@ export interface Turnout {
 
 /** The result of a scatter-gather ask(), by `combine`. */
 export interface Combined {
-  /** The most frequent answer first; at most 64 different ones, each with up to 8 names. */
+  /** The distinct answers, the most frequent first. At most 64 are listed, each with the names of up to 8 members. */
   readonly count: Turnout & {
     readonly answers: readonly {
       readonly data: Uint8Array;

@@ -12,7 +12,10 @@ const NOT_FORWARDED =
   '::1/128|::/128|::ffff:0:0/96|2001:db8::/32|2001:10::/28|fe80::/10';
 const RFC_1918 = '10.0.0.0/8|172.16.0.0/12|192.168.0.0/16';
 const RFC_6598 = '100.64.0.0/10';
-/** The rest of RFC 6890. go-sockaddr has 2001::/16 where the RFC has 2001::/23. */
+/**
+ * The special-purpose networks of RFC 6890 that are not listed above. Like go-sockaddr, this list has 2001::/16 where
+ * the RFC has 2001::/23.
+ */
 const SPECIAL = '192.88.99.0/24|198.18.0.0/15|64:ff9b::/96|100::/64|2001::/16|2002::/16|fc00::/7';
 
 export const isV6: Test = ({ address }) => address.includes(':');
@@ -94,7 +97,7 @@ function regExpOf(pattern: string): RegExp {
   }
 }
 
-/** An address is within a network only when its whole subnet is. */
+/** Makes a test for whether an address lies in one of these networks. The address's whole subnet must lie in it. */
 function within(networks: string): Test {
   const tests = networks.split('|').map((network): Test => {
     const [, address = '', bits] = /^(.*)\/(\d{1,3})$/.exec(network) ?? [];
