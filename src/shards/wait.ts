@@ -12,7 +12,10 @@ const POLL_MAX_MS = 400;
 const WARNING_MS = 10_000;
 /** Maximum number of hosts that a message names. */
 const NAMES_SHOWN = 3;
-/** The obstacle during `minUptimeMs`. The program has configured this delay itself, so it causes no warning. */
+/**
+ * The value of `Wait.obstacle` until `minUptimeMs` is over. The program has configured this delay itself, so it causes
+ * no warning.
+ */
 const WARM_UP = 'the end of its `minUptimeMs`';
 
 /** One call of ready() or settled(). */

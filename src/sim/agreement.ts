@@ -12,7 +12,7 @@ export class Agreement {
   #up = 0;
   /** Number of running nodes that know the right number of alive members. */
   #right = 0;
-  /** A node has started or stopped, so everything is counted again at the next query. */
+  /** True when a node has started or stopped since the last count. The next holds() then counts all nodes again. */
   #isStale = true;
 
   /** Call this when a node has started or stopped. */
@@ -34,7 +34,8 @@ export class Agreement {
     if (this.#isStale) this.#count(nodes);
     if (this.#right !== this.#up) return false;
     const up = [...nodes].filter((node) => node.isUp);
-    // Name ids are only valid within one interner. Nodes with the same backend share theirs.
+    // Member tables store names as ids, and an id is valid only within its name store (`kernels.names`). Several nodes
+    // may share one store, so collect the ids of the running nodes per store.
     const idsUp = new Map<object, Set<number>>();
     for (const { kernels } of up) {
       const ids = idsUp.get(kernels.names);

@@ -270,7 +270,8 @@ export class Simulation {
     if (!first) return 0;
     const startMs = this.nowMs;
     for (;;) {
-      // A node that is alone, at first or after a broken stream, tries again, as a driver with seeds does.
+      // Each node that knows only itself joins, as a driver with seeds would. In later rounds, this retries the joins
+      // whose stream broke.
       for (const node of others) {
         if (node.engine.memberCount === 1) this.act(node.name, (engine, now) => engine.join(now, [first.address]));
       }
@@ -289,7 +290,7 @@ export class Simulation {
    */
   acquaint(): void {
     preloadMembers(this.up.map(({ kernels }) => kernels));
-    // An engine with zones has to read the members' zones again.
+    // The tables were written directly, so an engine with zones has to be told to read the members' zones again.
     if (this.#hasZones) for (const { driver, engine } of this.up) driver.turn((nowMs) => engine.tableWritten(nowMs));
     this.#agreement.reset();
   }

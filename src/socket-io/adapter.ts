@@ -109,7 +109,7 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     }
     if (type === MessageType.BROADCAST && message.data.requestId === undefined) {
       // Deliver the broadcast ourselves, because the base class would append an offset for connection state recovery.
-      // Give it only a heartbeat, so that it learns of the sender.
+      // The base class gets a heartbeat instead, so that it still learns of the sender.
       this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
       const { packet, opts } = message.data;
       local.broadcast.call(this, packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) });
@@ -129,7 +129,7 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
       if (name === member) this.receive(member, { type: MessageType.ADAPTER_CLOSE, uid, nsp: this.#name });
   }
 
-  /** There is no log of events, so there is no offset to resume from. */
+  /** The base class expects the message's offset in a log of events. We keep no such log, so the offset is ''. */
   protected override async doPublish(message: ClusterMessage): Promise<string> {
     this.#bus.publish(message);
     return '';

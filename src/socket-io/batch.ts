@@ -81,7 +81,10 @@ function joined(head: unknown, body: unknown): unknown {
   return { type: MessageType.BROADCAST, uid, nsp, data };
 }
 
-/** Returns `value` itself when there is nothing to replace in it. */
+/**
+ * Returns `value` with each binary value in it replaced by null, and adds those binary values to `found` with their
+ * paths. It copies `value` only when there is something to replace.
+ */
 function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array][], callsToJson = true): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {

@@ -4,10 +4,15 @@ import type { Entry } from './batch.ts';
 export const BATCH_MS = 10;
 /** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
 export const BATCH_BYTES = 62 * 1024;
-/** Brackets, commas and a repeated head of one entry, bytes. */
+/**
+ * The bytes that an entry adds besides its content: brackets, commas, and the `null` that stands for a repeated head.
+ */
 const FRAMING_BYTES = 8;
 
-/** Collects messages for one destination. The first one after a pause is sent in the same turn. */
+/**
+ * Collects messages for one destination into batches. The first message after an idle period is sent in the same turn
+ * of the event loop.
+ */
 export class Batcher {
   readonly #send: (entries: readonly Entry[]) => void;
   readonly #onIdle: () => void;

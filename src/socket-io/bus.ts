@@ -50,7 +50,8 @@ export class Bus {
       announce();
     };
     const drop = ({ name }: Member): void => {
-      // The sequence of a dead member is kept, so that a gap is noticed if it returns.
+      // Forget the last sequence number only of a member that has left. A dead member may return, and its number then
+      // shows whether we have missed messages.
       if (cluster.member(name)?.status === 'left') this.#last.delete(name);
       this.#drop(name);
     };
@@ -67,7 +68,7 @@ export class Bus {
     this.#endpoints.set(namespace, endpoint);
   }
 
-  /** Sends what is waiting, because the process may leave next. */
+  /** Removes a namespace's endpoint. It first sends all waiting messages, because the process may be about to leave. */
   detach(namespace: string, endpoint: Endpoint): void {
     for (const batcher of [this.#toAll, ...this.#toOne.values()]) batcher.flush();
     if (this.#endpoints.get(namespace) !== endpoint) return;
@@ -77,7 +78,7 @@ export class Bus {
 
   /** Sends a message to all members, or to one. Never throws. */
   publish(message: Envelope, member?: string): void {
-    // Heartbeats have no data, and no purpose after the cluster has stopped.
+    // Drop heartbeats once the cluster has stopped. They are recognized by having no `data`.
     if (this.#cluster.isStopped && !('data' in message)) return;
     try {
       const entry = entryOf(message);
@@ -131,7 +132,8 @@ export class Bus {
       try {
         endpoint?.receive(from, message);
       } catch (error) {
-        // A listener of the program has thrown. That stays uncaught, but the rest of the batch is delivered.
+        // A listener of the program has thrown. Rethrow the error later as an uncaught exception, so that the rest of
+        // the batch is still delivered.
         process.nextTick(() => {
           throw error;
         });
@@ -139,7 +141,7 @@ export class Bus {
     }
     // The main namespace closes only when its whole server closes, so its ADAPTER_CLOSE means that the server is gone.
     const closes = batch.messages.filter(({ type }) => type === MessageType.ADAPTER_CLOSE);
-    // A late batch must not make requests wait for a server that is gone.
+    // A batch may arrive after its sender has gone. Do not register that server again, or requests would wait for it.
     if (status === 'dead' || status === 'left' || closes.some(({ nsp }) => nsp === '/')) this.#drop(from);
     else if (batch.sequence > 0 && closes.length === 0) this.servers.add(from, batch.sender);
   }

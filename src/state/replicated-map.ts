@@ -275,8 +275,8 @@ export class ReplicatedMap {
   }
 
   /**
-   * Calls `handler` for each change. Call the returned function to stop. While no handler `isListening`,
-   * changes cost nothing.
+   * Calls `handler` for each change. Call the returned function to stop. While `isListening` returns false for all
+   * handlers, changes are not tracked and cost nothing.
    */
   onChange(handler: (change: MapChange) => void, isListening: () => boolean = () => true): () => void {
     this.#changeHandlers.set(handler, isListening);
@@ -309,7 +309,7 @@ export class ReplicatedMap {
     return this.#replica.peers(this.#node.now());
   }
 
-  /** True for a live member that has this map, or could have opened it a moment ago. */
+  /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(member: string): boolean {
     return this.#replica.mayShare(member);
   }

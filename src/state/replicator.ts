@@ -88,7 +88,7 @@ export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #maps = new Map<string, OpenMap>();
   readonly #outgoing: StateMessage[] = [];
-  /** Streams whose result is needed, and the replicas that wait for it. */
+  /** The messages whose result sent() has yet to report, by message id, each with the replica that waits for it. */
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
   /** The directory of maps, which is opened together with the first map. */
@@ -395,7 +395,10 @@ function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Arr
   return concatBytes(isLaterKind(kind) ? [Uint8Array.of(0, NOTE.map), ...parts] : parts);
 }
 
-/** Converts the name and the rumors of a NOTE.records into the form of the other messages about a map. */
+/**
+ * Converts the body of a NOTE.records (map name, then rumors) into an ordinary message about a map, by inserting the
+ * kind byte RECORDS after the name.
+ */
 function asBody(note: Uint8Array): Uint8Array {
   const end = 1 + (note[0] ?? 0);
   return concatBytes([note.subarray(0, end), Uint8Array.of(RECORDS), note.subarray(end)]);

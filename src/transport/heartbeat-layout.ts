@@ -6,14 +6,16 @@ export const HEARTBEAT_HEADER = {
   /** The heartbeat table's time is that of the monotonic clock minus `originMs`, or `stoppedMs` when that is finite. */
   originMs: 0,
   stoppedMs: 8,
-  /** Shortest time between two calls of tend(), and the time of the next one. */
+  /**
+   * `stepMs` is the shortest time between two calls of HeartbeatTable.tend(). `wakeMs` is when the next call is due.
+   */
   stepMs: 16,
   wakeMs: 24,
-  /** The due time of the missed heartbeat or late call that caused the last alarm. */
+  /** The cause of the last alarm: the time at which the missed heartbeat, or the late call of tend(), was due. */
   alarmMs: 32,
   /** When this is 1, the addon passes all datagrams on to TypeScript. */
   isBypassed: 40,
-  /** What the addon has done since TypeScript last added these to the socket's statistics. */
+  /** Counters of the addon's traffic. TypeScript adds them to the socket's statistics and resets them. */
   packetsSent: 48,
   bytesSent: 56,
   packetsReceived: 64,
@@ -23,8 +25,9 @@ export const HEARTBEAT_HEADER = {
 } as const;
 
 /**
- * A row has fields of doubles, then four datagrams: the heartbeat that we expect, our own heartbeat, the plain text of
- * the expected one, and the standing ack. The standing ack is the pre-encoded ack with which the addon answers pings.
+ * The offsets within a row. A row begins with numeric fields, each a double. Four datagrams follow: the heartbeat that
+ * we expect, our own heartbeat, the plain text of the expected one, and the standing ack. The standing ack is the
+ * pre-encoded ack with which the addon answers pings.
  */
 export const ROW = {
   everyMs: 0,
@@ -42,7 +45,10 @@ export const ROW = {
    * Until this time the addon handles only repeated heartbeats itself, and leaves all other datagrams to TypeScript.
    */
   closedUntilMs: 56,
-  /** The updates and pings that the addon has handled itself since TypeScript last asked, and the acks that it sent. */
+  /**
+   * Counters since TypeScript last read them. `finished` counts the datagrams (updates and pings) that the addon has
+   * handled itself, and `acks` the acks that it has sent.
+   */
   finished: 64,
   finishedBytes: 72,
   acks: 80,

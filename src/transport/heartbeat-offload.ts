@@ -6,7 +6,7 @@ export type Traffic = Record<'packetsSent' | 'bytesSent' | 'packetsReceived' | '
 export interface Heartbeat {
   readonly datagram: Uint8Array;
   readonly plain: Uint8Array;
-  /** Offset of the digest of states in `plain`; 0 when it has none. */
+  /** The offset in `plain` of the digest of member states (wire/digests.ts); 0 when the heartbeat has none. */
   readonly digestAt: number;
 }
 

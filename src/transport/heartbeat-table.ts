@@ -22,9 +22,10 @@ export interface HeartbeatTableShape {
 export const ONE_ROW: HeartbeatTableShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
 
 /**
- * Keeps the heartbeats of one member, or of thousands. Engines write their rows through an offload. The addon's socket
- * sends and recognises the heartbeats, so JavaScript runs only for an alarm. take(), renew() and tend() are the
- * TypeScript twin of the addon's kernel, for node:dgram.
+ * Holds the heartbeats of one member, or of thousands, in one row per member. Each engine writes its row through the
+ * HeartbeatOffload that keeper() returns. The addon's socket sends and recognises the heartbeats, so JavaScript runs
+ * only for an alarm, such as a missed heartbeat. With node:dgram, take(), renew() and tend() do the addon's work in
+ * TypeScript.
  */
 export class HeartbeatTable {
   readonly shape: HeartbeatTableShape;
@@ -67,7 +68,7 @@ export class HeartbeatTable {
     return this.#get(HEARTBEAT_HEADER.wakeMs);
   }
 
-  /** The due time of the missed heartbeat or late call that caused the last alarm. */
+  /** The cause of the last alarm: the time at which the missed heartbeat, or the late call of tend(), was due. */
   get alarmMs(): number {
     return this.#get(HEARTBEAT_HEADER.alarmMs);
   }
@@ -190,7 +191,10 @@ export class HeartbeatTable {
     return this.#dueMs;
   }
 
-  /** Stops listening for this row if its heartbeat was due by `untilMs`. Call GossipEngine.handleSilence() next. */
+  /**
+   * If this row's expected heartbeat was due by `untilMs`, stops listening for it and returns true. Call
+   * GossipEngine.handleSilence() next.
+   */
   endSilence(row: number, untilMs: number): boolean {
     if ((this.#dueMs[row] as number) > untilMs) return false;
     this.#dueMs[row] = NEVER;

@@ -5,7 +5,10 @@ export interface NativeUdpSocket {
   port(): number;
   /** Receives a batch into the ring (udp-layout.ts). Returns the count, or -errno. */
   receive(ring: Uint8Array): number;
-  /** Sends `count` datagrams. Returns `failed * 65536 + taken`. */
+  /**
+   * Sends `count` datagrams. Returns `failed * 65536 + taken`. `taken` is the number of datagrams that were processed,
+   * and `failed` is how many of those could not be sent. The rest must be sent again later.
+   */
   send(memory: Uint8Array, count: number): number;
   /** Reads refusals from the error queue into the ring, as descriptors. Returns the count. */
   errors(ring: Uint8Array): number;
@@ -16,8 +19,8 @@ export interface NativeUdpSocket {
   /** Sets the heartbeat table's timer again. */
   planHeartbeats(): void;
   /**
-   * From now on receive() handles common datagrams for this row of the heartbeat table on the fast path. `table` is a
-   * handle of the addon.
+   * Turns on the fast path for this row of the heartbeat table: receive() then applies common datagrams to the member
+   * table itself, without the engine (protocol §24.12). `table` is the addon's handle of that member table.
    */
   useTable(row: number, table: object): void;
   /**

@@ -8,7 +8,10 @@ export interface PacketHandlers {
    * 0.0.0.0. `content` is the datagram without label and encryption, if the socket has decrypted it.
    */
   packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined, content?: Uint8Array): void;
-  /** The socket has handled a datagram on the fast path, and the engine at this address has to act on it. */
+  /**
+   * The addon has applied a datagram to the member table itself (the fast path). The engine at `localIp` now has to
+   * process the resulting changes.
+   */
   updates?(localIp: Uint8Array | undefined): void;
   /** Called after a batch of packet() calls. */
   turn(): void;

@@ -24,7 +24,8 @@ export class ReadPace {
     stream.on('data', (chunk: Buffer) => {
       this.#plan();
       if (stream !== this.#called && (this.#spentMs >= READ_MS || this.#waiting.length > 0)) {
-        // Put the chunk back: a stream does not report its end while it holds data.
+        // Put the chunk back into the stream instead of holding it here. The stream then cannot report its end before
+        // the chunk has been handled.
         stream.pause().unshift(chunk);
         this.#waiting.push(stream);
         return;

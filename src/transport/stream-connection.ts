@@ -12,7 +12,10 @@ export interface StreamConnection {
    * when it is unknown.
    */
   readonly localIp?: Uint8Array | undefined;
-  /** Address of our side. Without it, a crash cannot be told from a silent failure. */
+  /**
+   * The address of our end of the stream. Without it, the engine cannot distinguish a peer's crash from a silent
+   * failure.
+   */
   readonly local?: Address | undefined;
   /** Calls `handler` with each chunk; the chunk is only valid during the call. */
   onData(handler: (chunk: Uint8Array) => void): void;
@@ -24,8 +27,8 @@ export interface StreamConnection {
    */
   write(bytes: Uint8Array, sent?: () => void): void;
   /**
-   * The stream has become a link or a watch connection, which has its own limits. It no longer counts as one
-   * of the short streams.
+   * Call this when the stream has become long-lived: a link for messages, or a connection that watches for a
+   * neighbour's crash. Those have their own limits, so the stream no longer counts against the limit for short streams.
    */
   persist?(): void;
   /** @internal True when the system has copied all that was written, so that the writer may change those bytes. */

@@ -23,8 +23,8 @@ const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, a
 const SEND_BYTES_MIN = 16 * 1024;
 
 /**
- * Memory for one batch of received datagrams: 4 MiB of address space, of which only touched pages are used. A slot has
- * space for the largest datagram, but most need only one page.
+ * Memory for one batch of received datagrams: 4 MiB of address space, of which only touched pages use memory. Each
+ * datagram has a slot that fits the largest possible one, but most datagrams touch only one page of it.
  */
 class Ring {
   readonly bytes = new Uint8Array(DESCRIPTORS_BYTES + BATCH_PACKETS * SLOT_BYTES);
@@ -121,8 +121,9 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * From now on the addon handles common datagrams for this row on the fast path, if the member table is native. Call
-   * this after keepHeartbeats(), with the same seal for all rows.
+   * Turns on the fast path for this row of the heartbeat table: the addon then applies common datagrams to the member
+   * table itself. Does nothing unless that table is native. Call this after keepHeartbeats(), with the same label and
+   * keys (`followSeal`) for all rows.
    */
   useFastPath(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
     if (handle === undefined) return;
@@ -269,7 +270,8 @@ export class BatchedSocket implements PacketSocket {
       const isBatchDone = this.#delivered === this.#received;
       if (isBatchDone && this.#received < BATCH_PACKETS) return;
       if (left > 0 || performance.now() < endMs) continue;
-      // The event loop will report datagrams that are still in the socket, but not those in the ring.
+      // The time for this pass is over. The event loop will report datagrams that are still in the socket, but not
+      // those that we have already read into the ring. So schedule the delivery of those ourselves.
       if (!isBatchDone) this.#keepRing(isPolled);
       return;
     }
@@ -280,8 +282,8 @@ export class BatchedSocket implements PacketSocket {
     const next = (): void => {
       if (this.hasUndelivered) this.#drain(false);
     };
-    // Timers must run between two passes. An immediate that is set in the poll phase runs before the next timers, so
-    // the next pass then needs a second immediate.
+    // Timers must run between two passes. When we are in the poll phase (`isPolled`), an immediate would run before the
+    // next timers. So in that case, wait for a second immediate.
     setImmediate(isPolled ? () => setImmediate(next) : next);
   }
 
@@ -367,8 +369,8 @@ export class BatchedSocket implements PacketSocket {
   }
 
   #growOut(needed: number): void {
-    // Growth is bounded: the buffer never has to hold more than one batch of the largest datagrams, which is 4 MiB
-    // before the doubling.
+    // Growth is bounded: `needed` is at most one batch of the largest datagrams, about 4 MiB, and doubling can at most
+    // double that.
     let length = this.#out.length;
     while (length < needed) length *= 2;
     const bigger = new Uint8Array(length);

@@ -33,7 +33,10 @@ export class DgramSocket implements PacketSocket {
   /** Received datagrams that are not delivered yet. */
   readonly #waiting: Waiting[] = [];
   #waitingBytes = 0;
-  /** Datagrams that found #waiting full. That queue extends the receive buffer, so they count as its overflow. */
+  /**
+   * The number of datagrams that were dropped because #waiting was full. That queue acts as an extension of the
+   * socket's receive buffer, so they are reported as overflows of that buffer.
+   */
   #overflowed = 0;
   #address: Address | undefined;
   #closing: Promise<void> | undefined;
@@ -133,7 +136,7 @@ export class DgramSocket implements PacketSocket {
       return;
     }
     this.#waitingBytes += bytes.length;
-    // libuv delivers the waiting datagrams of all sockets before it runs immediates.
+    // Deliver in an immediate. Before that runs, libuv has read the waiting datagrams of all sockets.
     if (this.#waiting.push({ from, bytes }) === 1) setImmediate(() => this.#deliver());
   }
 

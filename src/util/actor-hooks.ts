@@ -69,6 +69,6 @@ export interface StorePort {
   observe(ms: number): void;
   /** Returns false when the other hosts use another store. */
   setIdentity(identity: number): boolean;
-  /** Why the host cannot use its store; undefined when it can. */
+  /** Reports why the host cannot use its store. Pass undefined when it can. */
   setError(message: string | undefined): void;
 }

@@ -73,7 +73,7 @@ export function parseIp(text: string): Uint8Array | undefined {
 
 /** The parts that an address names. */
 export interface AddressParts {
-  /** Without brackets. '' for `:8600`, and undefined for `8600`. */
+  /** The host, without IPv6 brackets. It is '' for the text `:8600`, and undefined for `8600`. */
   readonly host: string | undefined;
   readonly port: number | undefined;
 }

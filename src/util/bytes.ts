@@ -1,6 +1,6 @@
 /**
- * Keep a byte order mark. By default the decoder would drop U+FEFF at the start, and two different texts would decode
- * as the same one.
+ * This decoder keeps a leading byte order mark (U+FEFF), which is what `ignoreBOM` means. By default the mark would be
+ * dropped, and two different byte strings would decode to the same text.
  */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();

@@ -3,7 +3,10 @@ export const LATENCY_BOUNDS_MS: readonly number[] = [0.25, 0.5, 1, 2.5, 5, 10, 2
 
 /** A histogram of durations. */
 export interface Latency {
-  /** Calls that took at most 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000 and 5000 ms, and the slower ones. */
+  /**
+   * The number of calls in each bucket, not cumulative. The buckets' upper bounds are 0.25, 0.5, 1, 2.5, 5, 10, 25, 50,
+   * 100, 250, 1000 and 5000 ms. A last bucket holds the slower calls.
+   */
   readonly counts: readonly number[];
   /** The sum of all durations. */
   readonly sumMs: number;

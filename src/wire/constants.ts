@@ -25,8 +25,8 @@ export const MESSAGE = {
   hasCrc: 12,
   error: 13,
   /**
-   * A user broadcast with its origin and an id, so that receivers can pass it on once. Sent only to members
-   * that announced EXT.
+   * A user broadcast with its origin and an id, so that receivers can pass it on once. Sent only to members that run
+   * hearsay, which they show by sending capability flags (EXT).
    */
   rumor: 200,
   /**
@@ -94,8 +94,9 @@ export const START_BIT = 0x8000;
  */
 export const WATCH_BIT = 0x4000;
 /**
- * A capability bit in a member's layers field. As a slice leader, the member forwards every kind of change. It also
- * compares the digests of member states and of maps in heartbeats (protocol §24.4, §24.9). So it needs no gossip.
+ * A capability bit in a member's layers field. When the member is a slice leader (protocol/fast/slice-leaders.ts), it
+ * forwards every kind of change. It also detects missed changes by comparing the digests of member states and of maps
+ * in heartbeats (protocol §24.4, §24.9). So changes need not be gossiped to it.
  */
 export const REPAIR_BIT = 0x2000;
 /**
@@ -120,8 +121,8 @@ export const EVIDENCE = {
   confirmed: 32,
 } as const;
 /**
- * Map key in the answer to a join during a join burst. It says that the answer omits the other joining members, and
- * that a list of them follows later (protocol §24.5).
+ * Map key in the answer to a join during a join burst, that is, while very many members join at once. It says that the
+ * answer omits the other joining members, and that a list of them follows later (protocol §24.5).
  */
 export const BATCH_KEY = 'Hc';
 
@@ -168,12 +169,13 @@ export const META_BYTES_MAX = 512;
  */
 export const LEAP_MAX = 0x1000000;
 /**
- * Minimum time between two incarnation steps above LEAP_MAX, ms. To bring a member to the largest incarnation, an
- * attacker then has to send forged updates to every member for minutes.
+ * Minimum time between two accepted leaps, ms. A leap is an update whose incarnation is more than LEAP_MAX above the
+ * known one. To bring a member to the largest incarnation, an attacker then has to send forged updates to every member
+ * for minutes.
  */
 export const LEAP_PAUSE_MS = 1000;
 
-/** Bytes of a sketch cell on the wire, where its count takes one byte. */
+/** The wire size of one cell of the sketch in a delta push-pull (sync-message.ts): three u32 and a one-byte count. */
 export const DIGEST_CELL_BYTES = 13;
 /** The longest valid block of rows in a delta push-pull. It bounds what a reader allocates. */
 export const DELTA_BLOCK_BYTES_MAX = 65536;

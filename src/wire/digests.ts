@@ -1,8 +1,8 @@
 /**
- * The digests in a heartbeat, big-endian:
+ * The digests in a heartbeat, big-endian. There are two forms:
  *
- *   to a member without REPAIR_BIT   digest of names u32
- *   between two with it              count u8 | digest of states u32 | (id u32, checksum u32) x count
+ *   unless both members have REPAIR_BIT   digest of names u32
+ *   when both have it                     count u8 | digest of states u32 | (id u32, checksum u32) x count
  */
 export interface Digests {
   readonly members: number;

@@ -13,9 +13,9 @@ const WIDTH_MAX = 12;
 const CODE_MAX = 4095;
 const CODES = 4096;
 
-// Dictionary of the encoder: open addressing, at most 3837 strings in 8192 places. An entry has the string as
-// (code, byte) in its upper 20 bits and its own code in the lower 12. It is valid only if its stamp is the
-// current one, so a single addition clears the table.
+// Dictionary of the encoder: open addressing, at most 3837 strings in 8192 places. An entry has the string as (code,
+// byte) in its upper 20 bits and its own code in the lower 12. An entry is valid only if its value in `stamps` equals
+// `stamp`, so incrementing `stamp` clears the table.
 const PLACES = 8192;
 const entries = new Uint32Array(PLACES);
 const stamps = new Uint32Array(PLACES);
@@ -26,8 +26,8 @@ const starts = new Uint32Array(CODES);
 const lengths = new Uint32Array(CODES);
 
 /**
- * The longest output for n bytes of input: every code takes 12 bits, with one clear code per 3838 codes, and
- * the first and last code.
+ * The longest possible output for `length` bytes of input. In the worst case each byte becomes a code of 12 bits. To
+ * that come one clear code per 3838 codes, the initial clear code and the end code.
  */
 export function lzwBound(length: number): number {
   return length + (length >> 1) + (length >> 10) + 8;

@@ -5,7 +5,10 @@ import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
  * Older versions drop notes of unknown types.
  */
 export const NOTE = {
-  /** From our engine: the sender uses the first version of the map protocol, which does not have this layer. */
+  /**
+   * Created by our own engine when we send to a member that lacks this layer, because it uses the first version of the
+   * map protocol. The note appears to come from that member.
+   */
   noLayer: 0,
   /** Asks for a member's time. Two varints in ms: the asker's monotonic clock | the wall time that its maps use. */
   clockRequest: 1,

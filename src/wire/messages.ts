@@ -92,7 +92,10 @@ export interface PushPullHeader {
   readonly nodes: number;
   readonly userStateLength: number;
   readonly join: boolean;
-  /** The number of members that this list omits because they belong to a join burst. They follow in a separate list. */
+  /**
+   * The number of members that this list omits because they are joining in a burst of many joins (protocol §24.5). They
+   * follow in a separate list.
+   */
   readonly batch?: number;
 }
 

@@ -183,7 +183,8 @@ export class MsgpackReader {
     if (head < 0 || head === 0xc0) return 0;
     const value = this.#integer(head);
     if (this.status !== REJECT.none) return 0;
-    // The double nearest to 2^63 - 1 is 2^63, so the sign bit decides.
+    // Refuse a uint64 (0xcf) of 2^63 or more. Test its top bit rather than `value`, because the valid 2^63 - 1 also
+    // rounds to 2^63 as a double.
     if (head === 0xcf && (this.bytes[this.pos - 8] as number) > 127) {
       this.fail(REJECT.malformed);
       return 0;

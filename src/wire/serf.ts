@@ -36,7 +36,10 @@ export interface SerfState {
   readonly time: number;
   /** The latest intent of each member that the sender knows. */
   readonly intents: readonly Intent[];
-  /** False for the state of encodeSerfState(), which names only its sender. */
+  /**
+   * True for a full state from Serf, which has a list of left members. False for one from encodeSerfState(), which
+   * names only its sender.
+   */
   readonly isComplete: boolean;
 }
 
@@ -60,7 +63,7 @@ export function parseIntent(data: Uint8Array): Intent | undefined {
     : undefined;
 }
 
-/** A state with the clock and the sender's own join intent. Serf reads absent fields as empty. */
+/** Encodes a minimal state: the sender's Lamport time and its own join intent. Serf reads absent fields as empty. */
 export function encodeSerfState(time: number, name: string, joinTime: number): Uint8Array {
   const writer = new MsgpackWriter().byte(TYPE.state).mapHeader(2).raw(TIME).uint(time);
   return writer.raw(STATUS_TIMES).mapHeader(1).raw(bytesOf(name)).uint(joinTime).written().slice();

@@ -175,13 +175,16 @@ export class BodyScan {
 
 /** The parts of a push/pull, as offsets into the message. */
 export interface PushPullHead {
-  /** The number of members that this list omits because they belong to a join burst. They follow in a separate list. */
+  /**
+   * The number of members that this list omits because they are joining in a burst of many joins (protocol §24.5). They
+   * follow in a separate list.
+   */
   readonly batch: number;
   readonly join: boolean;
   readonly nodes: number;
   /** Where the first node state starts. */
   readonly nodesOffset: number;
-  /** 0 means that there is no user state: then the delegate is not called (§7.6). */
+  /** The length of the user state, bytes. 0 means that there is none, and then no delegate is called for it (§7.6). */
   readonly userStateLength: number;
   /** The user state reaches to the end of the message. */
   readonly userStateOffset: number;
@@ -200,7 +203,8 @@ export function parsePushPull(message: Uint8Array, limits: StreamLimits = STREAM
   if (!within(nodes, limits.nodes) || !within(userStateLength, limits.userBytes)) return -REJECT.oversized;
   const userStateOffset = message.length - userStateLength;
   if (userStateOffset - reader.pos < nodes) return -REJECT.truncated;
-  // Without this check a few bytes of LZW could become a million empty entries, which cost seconds of work.
+  // Refuse node states that are implausibly short on average. Otherwise a few compressed bytes could expand to a
+  // million empty node states, which cost seconds of work.
   if (userStateOffset - reader.pos < nodes * limits.nodeBytesMin) return -REJECT.malformed;
   return { batch, join, nodes, nodesOffset: reader.pos, userStateLength, userStateOffset };
 }

@@ -161,7 +161,7 @@ export function unknownType(type: number): { code: number; text: string; answere
  */
 function inflate(data: Uint8Array, limit: number, { decompress = lzwDecompress }: Coders): Uint8Array | number {
   for (let capacity = Math.max(CAPACITY_PER_BYTE * data.length, CAPACITY_BYTES_MIN); ; capacity *= 4) {
-    // Nearly all messages are short. They are opened in the same memory and copied.
+    // Nearly all messages are short. Decompress those into the shared scratch buffer, and copy the result out.
     const isShort = capacity <= scratch.length && scratch.length <= limit;
     const out = isShort ? scratch : new Uint8Array(Math.min(capacity, limit));
     const length = decompress(data, out);

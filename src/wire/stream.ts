@@ -31,7 +31,10 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
 const FRAME_HEADER_BYTES = 5;
 /** Extra capacity for the bytes that may follow the end of a message in its last chunk. */
 const CHUNK_BYTES = 128 * 1024;
-/** heldBytes counts at least 1 / UNWRITTEN_SHARE of a buffer's capacity, however little of it has been written. */
+/**
+ * StreamReader.heldBytes counts at least 1 / UNWRITTEN_SHARE of a buffer's capacity, however little of the buffer has
+ * been written.
+ */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 

@@ -33,7 +33,8 @@ export function decodeTags(meta: Uint8Array): Tags {
 export function visitTags(meta: Uint8Array, visit: (name: string, value: string) => void): void {
   const reader = new MsgpackReader(meta, 1);
   if (meta[0] !== TAGS || !reader.openStruct() || reader.structKind !== STRUCT.map) return;
-  // Creating a view of a short array moves the array out of V8's heap, which costs more than the rest of the decoding.
+  // Try asciiOf() first, because it needs no view of `meta`. Creating a view of a short array moves the array out of
+  // V8's heap, which costs more than the rest of the decoding.
   const text = (): string => asciiOf(meta, reader.start, reader.start + reader.length) ?? textOf(reader.content());
   for (let i = 0; i < reader.entries && reader.readText(); i++) {
     const name = text();

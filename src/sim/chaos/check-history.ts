@@ -25,7 +25,7 @@ interface Call {
   delivered?: number | undefined;
   /** Index of its 'call' entry. */
   index?: number;
-  /** The sender's name as each receiver has reported it, in the order of the entries. */
+  /** For each process that has received the call: the sender that it reported, and the index of that history entry. */
   readonly receipts: Map<ProcessId, { readonly from: string; readonly index: number }>;
   readonly answers: Set<ProcessId>;
 }
@@ -52,7 +52,7 @@ class HistoryReader {
   #present = new Set<ProcessId>();
   readonly #endedAt = new Map<ProcessId, number>();
   readonly #checkpointsAt: number[] = [];
-  /** The key of the last rotation, if that was reported as complete. */
+  /** The key of the last rotation, which should now be the only key. undefined unless that rotation was complete. */
   #onlyKey: string | undefined;
 
   read(entry: Entry, index: number): string[] {
@@ -160,7 +160,8 @@ class HistoryReader {
   #checkpoint(views: readonly View[]): string[] {
     const problem = agreementProblem(views);
     if (problem) return [problem];
-    // All maps are equal. They must hold whatever one of these processes has ever stored.
+    // All replicas of the map are equal by now. For each key, they must hold a version at least as new as any that one
+    // of these processes has ever stored.
     const versions = views[0]?.versions ?? {};
     for (const { processId } of views) {
       for (const [key, stored] of this.#stored.get(processId) ?? []) {

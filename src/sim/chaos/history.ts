@@ -19,7 +19,7 @@ export interface View {
   readonly versions: Readonly<Record<string, number>>;
   /** The value of the workload's counter. */
   readonly count: number;
-  /** Ids of the instances that its registry offers, sorted, and of those that it has registered. */
+  /** Instance ids: `instances` are all that its registry offers, sorted. `ownInstances` are those it has registered. */
   readonly instances: readonly string[];
   readonly ownInstances: readonly string[];
   /** Its calls that have not settled. */
@@ -33,7 +33,7 @@ export type Report =
   | { readonly type: 'rejected'; readonly id: CallId; readonly code: string; readonly message: string }
   /** A message or request has arrived, and the library says that `from` sent it. */
   | { readonly type: 'received'; readonly id: CallId; readonly from: string }
-  /** The library says that `member` answered; the answer itself says `by`. */
+  /** An answer has arrived. `member` is its sender according to the library, and `by` according to its payload. */
   | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: ProcessId }
   /** The map has changed, by a local write or by replication. */
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
@@ -41,7 +41,7 @@ export type Report =
   | { readonly type: 'counted' }
   /** A member has just rejoined, and the registry still offers an instance that its previous process registered. */
   | { readonly type: 'ghost'; readonly instance: string }
-  /** Its keys.rotate() has resolved. `isHealthy`: it was called in a healthy cluster. */
+  /** The program's keys.rotate() has resolved. `isHealthy` is true when it was called in a healthy cluster. */
   | { readonly type: 'rotated'; readonly key: string; readonly isComplete: boolean; readonly isHealthy: boolean }
   /** Its keys after a rotation, as base64. */
   | { readonly type: 'keys'; readonly keys: readonly string[] }

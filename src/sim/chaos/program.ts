@@ -16,7 +16,7 @@ export type Operation =
   | { readonly kind: 'register'; readonly id: CallId; readonly port: number }
   | { readonly kind: 'rotate'; readonly id: CallId; readonly key: string; readonly isHealthy: boolean }
   | { readonly kind: 'listKeys' }
-  /** While this is on, it reports each instance that its registry stops offering. */
+  /** While `isOn` is true, the program reports each instance that its registry stops offering. */
   | { readonly kind: 'watch'; readonly isOn: boolean };
 
 export const SERVICE = 'web';

@@ -41,7 +41,7 @@ export class ChaosRun {
   readonly history: Entry[] = [];
   /** The longest time that a healed cluster needed to agree, ms. */
   slowestAgreementMs = 0;
-  /** Roll calls that were repeated, because a member was starved of CPU and declared dead. */
+  /** The number of roll calls that were repeated because a member was starved of CPU and declared dead. */
   repeatedRollCalls = 0;
   readonly #testbed: Testbed;
   readonly #workload: Workload;

@@ -3,7 +3,10 @@ import { Prng } from '../../util/prng.ts';
 import type { ChaosRun } from './run.ts';
 import type { Placement } from './testbed.ts';
 
-/** Partitions: the number of sides, and whether traffic from the one side to the other is dropped. */
+/**
+ * The shapes of partitions. Each has a number of sides, and `isCut` says whether traffic from side `from` to side `to`
+ * is dropped.
+ */
 const SHAPES = {
   halves: { sides: 2, isCut: (from: number, to: number) => from !== to },
   thirds: { sides: 3, isCut: (from: number, to: number) => from !== to },
@@ -41,8 +44,8 @@ export interface Scale {
  */
 const LONG_MS = 130_000;
 /**
- * In an asymmetric partition members are declared dead and refute without end, which takes minutes to simulate in a
- * large cluster. So in a cluster of at least `members`, such a partition ends after `ms`.
+ * In a 'one-way' or 'bridged' partition, members are declared dead and refute that over and over. This takes minutes to
+ * simulate in a large cluster. So in a cluster of at least `members`, such a partition ends after `ms`.
  */
 const FLAPPING = { members: 40, ms: 5000 } as const;
 /** Faults between two checkpoints. */
@@ -63,7 +66,10 @@ const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
 /** One in this many runs is encrypted, and begins with a key rotation under a fault. */
 const ENCRYPTED_ONE_IN = 8;
 export const KEYS = { first: btoa('the first of two'), next: btoa('and the next one') } as const;
-/** A cluster that is large enough for mass-loss protection begins with one member cut off. */
+/**
+ * A run with at least `members` members begins by cutting one of them off for `ms`. This tests the registry's mass-loss
+ * protection, which needs a cluster of that size.
+ */
 const ISOLATION = { members: 10, ms: 10_000 } as const;
 
 /** Draws the faults of a chaos run. The same seed and scale give the same steps on any testbed. */

@@ -6,7 +6,7 @@ export interface Placement {
   readonly name: string;
   /** Names of the members at whose addresses it looks for the cluster. */
   readonly seeds: readonly string[];
-  /** True: it does not get the address of its previous process. */
+  /** True when the member gets a new address instead of that of its previous process. */
   readonly isMoved?: boolean;
   /** True: it is reached through a mapped port, and its packets are masqueraded. Real networks only. */
   readonly isBehindNat?: boolean;
@@ -16,7 +16,7 @@ export interface Placement {
 
 /** The state of the network. */
 export interface NetworkFaults {
-  /** True when nothing gets from the one member to the other. */
+  /** Returns true when all traffic from the member `from` to the member `to` is dropped. */
   readonly isCut?: ((from: string, to: string) => boolean) | undefined;
   /** Share of lost packets, 0 to 1. */
   readonly loss?: number;

@@ -2,7 +2,9 @@ import { Prng } from '../../util/prng.ts';
 import { type CallId, DELETED, nameOf, type ProcessId } from './history.ts';
 import type { Operation } from './program.ts';
 
-/** Sizes of broadcasts: most fit into a packet, and the last travels in parts. */
+/**
+ * The sizes from which a broadcast's size is drawn. All fit into one packet except the last, which is sent in parts.
+ */
 const BROADCAST_BYTES = [0, 0, 0, 0, 0, 0, 0, 900, 900, 20_000] as const;
 /** How many broadcasts a process sends in one turn. All but the first travel together as a batch. */
 const BURSTS = [1, 1, 1, 1, 3, 6] as const;
@@ -69,7 +71,7 @@ export class Workload {
     ];
   }
 
-  /** Called when all members have these versions, after which any member may write the next ones. */
+  /** Call this when all members agree on these versions of the keys. Any member may then become a key's next writer. */
   onAgreed(versions: Readonly<Record<string, number>>): void {
     for (const [name, key] of this.#keys) {
       if (name in versions) key.writer = undefined;

@@ -22,7 +22,7 @@ export class BoundsChecker implements Checker {
   #members = 0;
 
   packet(node: SimNode, bytes: Uint8Array, nowMs: number): void {
-    // A single message may be longer than a packet of updates, but never longer than a datagram.
+    // Check against the largest datagram, because a single long message may exceed the usual packet size.
     if (bytes.length === 0 || bytes.length > DATAGRAM_BYTES_MAX) {
       throw new Error(`${this.name}: at ${nowMs} ms ${node.name} sent a packet of ${bytes.length} bytes`);
     }

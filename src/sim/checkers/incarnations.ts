@@ -24,7 +24,8 @@ export class IncarnationChecker implements Checker {
     if (!('member' in event) || event.type === 'probe' || event.type === 'conflict') return;
     const { name, incarnation, status } = event.member;
     const subject = this.#nodeOf(name);
-    // After a restart, updates of a previous process may still arrive. Then there is nothing to compare with.
+    // Skip a member that has restarted (`life` > 1). Updates about its previous process may still arrive, and the
+    // incarnations of two processes cannot be compared.
     if (!subject || subject.life !== 1) return;
     const key = `${node.name} ${node.life} ${name}`;
     const last = this.#last.get(key);
@@ -39,7 +40,7 @@ export class IncarnationChecker implements Checker {
     if (last?.isGone && !isForgotten && status === STATUS.alive && incarnation <= last.incarnation)
       fail('dead or left members return only with a higher one');
     const isGone = status === STATUS.dead || status === STATUS.left;
-    // The time counts from the death; a leave that follows does not start it again.
+    // `goneMs` is when the member was first reported as gone. A leave that follows its death does not reset that time.
     this.#last.set(key, { incarnation, isGone, goneMs: last?.isGone ? last.goneMs : localMs });
   }
 

@@ -26,7 +26,7 @@ export class OwnershipChecker implements Checker {
       const incarnation = u32[self + (ROW.incarnation >>> 2)] as number;
       this.#highest.set(name, Math.max(this.#highest.get(name) ?? 0, incarnation));
     }
-    // The highest incarnations by name id. Nodes with the same backend share their names.
+    // For each name store (Interner), the members' highest incarnations by name id. Several nodes may share a store.
     const limits = new Map<Interner, number[]>();
     for (const node of up) {
       const { names, table } = node.kernels;
@@ -38,8 +38,8 @@ export class OwnershipChecker implements Checker {
         const at = (table.rowsOffset + slot * ROW.stride) >>> 2;
         const incarnation = table.u32[at + (ROW.incarnation >>> 2)] as number;
         const id = table.u32[at + (ROW.nameId >>> 2)] as number;
-        // Skip members that have stopped, because they may have raised their incarnation between the last check and
-        // their end.
+        // `highest` is undefined for a member that has stopped. Skip it, because it may have raised its incarnation
+        // between the last check and its end.
         const highest = byId[id];
         if (highest === undefined || incarnation <= highest) continue;
         throw new Error(

@@ -11,7 +11,7 @@ interface Counts {
   readonly ringProbes: number;
   readonly ringFailed: number;
   readonly heartbeats: number;
-  /** Number of packets, without those of gossip ticks and of urgent updates. */
+  /** The number of packets sent, not counting those that were sent to spread updates (gossip and urgent updates). */
   readonly packets: number;
 }
 
@@ -58,8 +58,8 @@ export class SuspicionChecker implements Checker {
     this.#compare('failed probes', after.failed - before.failed, failed);
     const ringFailed = ringProbes * lostDirectly * lostIndirectly;
     this.#compare('failed probes of neighbours', after.ringFailed - before.ringFailed, ringFailed);
-    // A direct probe is a ping and an ack. Each indirect path adds a request, a ping, an ack and its forwarding, or a
-    // nack. There are also answers to probes that began before the check.
+    // A direct probe takes two packets, a ping and an ack. Each indirect path adds up to five: the request, a ping, its
+    // ack, the forwarded ack, and a nack. Each member gets two more packets for probes that began before the check.
     const indirectly = 5 * ways;
     const unanswered = (probes + ringProbes) * lostDirectly;
     const packets =

@@ -64,7 +64,7 @@ export interface Hop {
   readonly nowMs: number;
 }
 
-/** What happens to it: it is sent normally, gets lost, or takes this long. */
+/** What happens to a packet or stream: it is sent normally, is lost, or arrives after `delayMs`. */
 export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
 
 /**
@@ -146,8 +146,8 @@ export class Network {
   }
 
   /**
-   * Time until a node has sent `bytes`, after everything that is already waiting; -1 when there is no space. Streams
-   * wait for space, packets do not.
+   * The time until a node has sent `bytes`, including the wait for its earlier data, ms. Returns -1 when the node's
+   * queue is full and `mayDrop` is set. It is set for packets, whereas streams wait for room.
    */
   #queue(from: string, bytes: number, nowMs: number, mayDrop: boolean): number {
     const { bandwidth, queueBytes } = this.options;

@@ -6,7 +6,7 @@ import { COST_US } from '../time/shared-cpu.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { Network } from './network.ts';
 
-/** Ports from which streams come: that of the initiator, and that of a proxy. */
+/** The source port that the acceptor of a stream sees: CLIENT_PORT, or PROXY_PORT when it is behind a port proxy. */
 const CLIENT_PORT = 40_000;
 const PROXY_PORT = 40_001;
 /** A long message arrives in pieces of this length. */
@@ -74,7 +74,7 @@ export class StreamCourier {
     });
   }
 
-  /** Time for this many bytes, ms; negative when they are lost. */
+  /** The time that this many bytes take from one node to the other, ms; negative when they are lost. */
   delay(from: SimNode, to: SimNode, lengthBytes: number): number {
     return this.#network.route(from.name, to.name, 'stream', lengthBytes, this.#timeline.nowMs);
   }

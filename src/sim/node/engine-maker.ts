@@ -14,9 +14,9 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial capacity of the name store. It is large because growing the store interrupts a merge. Each backend has its
- * own store, so in a run with mixed backends the interruptions would come at other moments than with one backend, and
- * the runs would differ.
+ * Initial capacity of the name store. It is large so that the store rarely has to grow, because growing interrupts a
+ * merge of member updates. Each backend has its own store. A run with mixed backends would thus be interrupted at other
+ * moments than a run with one backend, and the two runs would differ.
  */
 const NAMES_MIN = 1024;
 

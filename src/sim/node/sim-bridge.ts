@@ -118,7 +118,7 @@ export class SimBridge implements Bridge {
     if (!this.#isOver) this.#links.run(commands);
   }
 
-  /** Runs a step of the program, unless it is blocked. Then the step waits. */
+  /** Runs a step of the program. While the program's event loop is blocked, the step is queued instead. */
   #toProgram(run: () => void): void {
     if (this.#isOver) return;
     this.#environment.onInput();
@@ -169,7 +169,7 @@ export class SimBridge implements Bridge {
       this.#environment.onInput();
       return;
     }
-    // These events are for the maps, which get them from the node.
+    // Do not pass on the messages of the maps layer. SimMaps gets them directly from the node.
     if (event.type === 'layer' && event.layer === 'maps') return;
     if (event.type === 'conflict')
       void this.#commands.isConflictReal(event).then((isReal) => isReal && this.#add(event));

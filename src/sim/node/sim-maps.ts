@@ -46,7 +46,7 @@ export class SimMaps {
   }
 
   onEvent(event: GossipEvent): void {
-    // Do it later, because the engine is still reporting events.
+    // Pass a message to the maps only in a later step, because the engine is still in the middle of reporting events.
     if (event.type === 'layer' && event.layer === 'maps')
       this.#clock.soon(() => this.driver.receive(event.from, event.payload));
     else if (event.type === 'done') {

@@ -65,7 +65,7 @@ export class SimNode {
   clockErrorMs = 0;
   /** @internal Its replicated maps in the current process. */
   maps: (EventSink & { readonly driver: MapDriver }) | undefined;
-  /** Its Cluster in the current process, and the bridge between the two. */
+  /** The Cluster of the current process, once Simulation.cluster() has created it. */
   cluster: Cluster | undefined;
   /** @internal The bridge to the node's Cluster, when it has one. */
   link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
@@ -75,7 +75,7 @@ export class SimNode {
   backlog: (() => void)[] | undefined;
   /** Packets and streams of the current process. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
-  /** @internal Its sides of the streams on which it may still send. */
+  /** @internal This node's ends of the streams on which it may still send. */
   readonly streams = new Set<{ readonly isAccepted: boolean; end(): void; destroy(): void; reset(): void }>();
   /** @internal The streams that it accepts come from a port proxy. */
   isProxied = false;

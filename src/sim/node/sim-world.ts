@@ -18,7 +18,7 @@ export interface Outside {
   onTurnEnd(node: SimNode): void;
 }
 
-/** Wakes a node up. A class, because a closure for each of the many wake-ups would cost more. */
+/** A step that wakes a node up. It is a class because a closure for each of the many wake-ups would cost more. */
 class WakeUp implements Step {
   readonly node: SimNode;
   readonly life: number;
@@ -31,8 +31,8 @@ class WakeUp implements Step {
   }
 
   run(): void {
-    // The driver checks this too, but checking here is cheaper: many of these wake-ups are outdated, and the node is
-    // already in the processor's cache.
+    // Skip an outdated wake-up, of which there are many. The driver would skip it too, but checking here is cheaper,
+    // because the node object is already in the processor's cache.
     if (this.node.dueMs === this.#dueMs) this.node.driver.wake(this.#dueMs);
   }
 }

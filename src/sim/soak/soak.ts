@@ -17,7 +17,7 @@ const SLOW_DELIVERY_MS = 6000;
  * The expiry of a value must cause its event within this time, ms. The same limit applies to the expiry of an owner.
  */
 const EXPIRY_MS = 2500;
-/** No tombstone lives longer, ms, apart from the skew of the clocks. */
+/** The maximum lifetime of a tombstone, ms, not counting clock skew. */
 const TOMBSTONE_MS = 45 * COLLECTOR_MS;
 /** The longest time that a member may wait for anything, ms. */
 const WAIT_MS = 30_000;
@@ -35,7 +35,7 @@ interface Member {
   readonly node: SimNode;
   readonly cluster: Cluster;
   readonly isSlow: boolean;
-  /** The maps that it has opened, and those that are synced. */
+  /** `opened` holds all maps that the member has opened, by name. `replicas` holds those that have also synced. */
   readonly opened: Map<string, ClusterMap>;
   readonly replicas: Map<string, Replica>;
   /** Since when it has had a registry. */
@@ -172,7 +172,8 @@ export class Soak {
         versions.push([version, keptMs + lateMs]);
       }
     };
-    // In release 0.3.0, each newcomer starts the TTL of an owner again.
+    // Set no deadline for the removal in a run with release 0.3.0. In that release, each member that joins restarts the
+    // TTL of a departed owner's records.
     const lateMs = this.#plan.isMixed ? Number.POSITIVE_INFINITY : EXPIRY_MS;
     for (const { model } of this.#workloads.values()) end(model, `own/${name}/`, OWNER_TTL_MS, lateMs);
     end(this.#services, `${name}/`, 0, STEP_MS);

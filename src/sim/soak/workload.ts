@@ -9,7 +9,10 @@ const KEYS = 10;
 const ELEMENTS = 4;
 const LEASES = 5;
 const LEASE_MS = 3000;
-/** The TTL of a key that is renewed long before it expires, unless a reader's clock is far ahead. */
+/**
+ * The TTL of the key 'renewed'. The key is rewritten so often that it expires only for a reader whose clock is far
+ * ahead.
+ */
 const RENEWED_MS = 10_000;
 
 /** A member that has a map open and synced. */
@@ -25,7 +28,9 @@ export interface SoakClock {
   dueMs(): number;
 }
 
-/** Writes to one map, and tells its model. The content stays about the same, however long that goes on. */
+/**
+ * Writes to one map, and records each write in the Model. The map's size stays about the same, however long it runs.
+ */
 export class Workload {
   readonly model = new Model();
   readonly #plan: SoakPlan;
@@ -33,7 +38,7 @@ export class Workload {
   readonly #clock: SoakClock;
   /** For each write that may leave a tombstone, the time at which it does so, ms. */
   #endsMs: number[] = [];
-  /** Each process that has added to the counter leaves a record. */
+  /** The replicas that have added to the counter. Each of them leaves one record in the map. */
   readonly #counterParts = new Set<ClusterMap>();
   #serial = 0;
 
@@ -132,7 +137,7 @@ export class Workload {
     if (value === undefined || ttlMs !== undefined || replacesTag) this.#endsMs.push(nowMs + (ttlMs ?? 0));
   }
 
-  /** Only a new value may be refused, and only when values fill the map. */
+  /** True when the map may refuse this write. It may refuse only a new value, and only when it is full of values. */
   #mayBeRefused({ map }: Writer, id: string, value: string | undefined): boolean {
     if (value === undefined || (id === 'register' && map.register(CRDT).values().length > 0)) return false;
     const isOwnFull = id.startsWith('own/') && [...map.own.entries()].length >= LIMITS.ownRecords;

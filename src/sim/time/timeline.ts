@@ -9,7 +9,7 @@ export interface Process {
   readonly life: number;
   pausedUntilMs: number;
   readonly stepMs: number;
-  /** undefined: it has a CPU of its own, on which its work takes no time. */
+  /** The CPU that the process shares with others. When undefined, it has its own CPU, and its work takes no time. */
   readonly cpu?: Processor | undefined;
 }
 
@@ -17,7 +17,7 @@ export interface Process {
 export interface Processor {
   /** False when the step has to wait. It is then put on the timeline again when its process runs. */
   admits(step: Step): boolean;
-  /** Counts work of the process that runs, in µs of one core. */
+  /** Charges the running process for this much work, in µs of one core. */
   charge(us: number): void;
 }
 

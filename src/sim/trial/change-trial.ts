@@ -35,7 +35,9 @@ export interface ChangeReport extends TrialReport {
 }
 
 interface Change {
-  /** How many updates it consists of, and how long it takes until the last one is made, ms. */
+  /**
+   * `updates` is the number of updates that the change causes. `lastsMs` is the time until the last of them is made.
+   */
   readonly updates: number;
   readonly lastsMs: number;
   readonly hasPoll?: boolean;
@@ -127,11 +129,18 @@ class ChangeTrial {
   idlePackets = 0;
   readonly #simulation: Simulation;
   readonly #setting: ChangeSetting;
-  /** The prefix of all member names. It determines the order on the ring, and the slices. */
+  /**
+   * The prefix of all member names. Hashes of the names determine the members' order on the heartbeat ring, and the
+   * groups through which updates are forwarded (protocol/fast/slice-leaders.ts). So another prefix tests another
+   * layout.
+   */
   readonly #prefix: string;
   /** The member that receives nothing, and until when. */
   #gap = { name: '', untilMs: 0 };
-  /** The number of packets so far that were not bare probes, and their rate per member and second when idle. */
+  /**
+   * `#others` counts the packets so far for which isBareProbe() is false. `#idleOthers` is the rate of such packets in
+   * the idle cluster, per member and second.
+   */
   #others = 0;
   #idleOthers = 0;
   readonly #problems: string[] = [];
@@ -232,7 +241,8 @@ class ChangeTrial {
         (cluster) => member(cluster, 4)?.status !== 'alive',
       ),
       replacement: {
-        // A leave, a join, the announcement of maps, and a registration; some of them share a packet.
+        // There are four updates: a leave, a join, the announcement of maps, and a registration. They count as three,
+        // because some of them share a packet.
         updates: 3,
         lastsMs: 1000,
         make: () => Promise.all([this.#cluster(2).leave(), join(members + 1).then(() => offer(members + 1))]),

@@ -12,7 +12,7 @@ export interface Cut {
   readonly members: number;
   /** The profile of all members. */
   readonly profile: 'fast' | 'lan';
-  /** The share of the members that is cut off; at least one is. */
+  /** The share of the members that is cut off. At least one member is always cut off. */
   readonly share: number;
   /** Duration of each cut, ms. */
   readonly cutMs: number;
@@ -87,7 +87,7 @@ export async function runCutTrial(
 class CutTrial {
   healMs = 0;
   readonly boundMs: number;
-  /** Ends the watches, which would keep virtual time running. */
+  /** Aborts the trial's registry watches, which would otherwise keep virtual time running. */
   readonly end = new AbortController();
   readonly #simulation: Simulation;
   readonly #cut: Cut;

@@ -9,7 +9,10 @@ import { play, type TrialOptions, type TrialReport } from './play.ts';
 const SEEDS = 3;
 const PARTITION_MS = 30_000;
 const HEAL_MS = 60_000;
-/** Flap damping and late accusations are over after this time, ms. */
+/**
+ * The pause around each fault, ms. It lets delayed suspect and dead messages arrive, and outlasts flap damping, which
+ * lengthens suspicions after many members have returned (protocol §24.3).
+ */
 const CALM_MS = 11_000;
 
 /** Whether packets from one member to another are dropped, by their numbers. `last` is the highest. */
@@ -44,7 +47,8 @@ function drawSetting(seed: number): DetectorSetting {
   const members = 6 + random.below(pick(7, 7, 35));
   const faults = [pick(...FAULTS), pick(...FAULTS)];
   return {
-    // Restarts test late accusations, which need a cluster that is large enough to have slices.
+    // Restarts test accusations of the old process that arrive late. That needs a cluster large enough to forward
+    // updates through slice leaders (protocol/fast/slice-leaders.ts).
     members: faults.includes('restarts') ? 40 : members,
     faults,
     duplication: pick(0, 0, 0.3),

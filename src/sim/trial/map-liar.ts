@@ -5,7 +5,8 @@ import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * By how many writes a forged claim exceeds the victim's real writes, when it says how far all members have seen them.
+ * A forged claim says that all members have seen the victim's writes up to some sequence number. That number exceeds
+ * the victim's last real one by one of these amounts.
  */
 const BEYOND = [1, 3, 20, 1000, 2 ** 40];
 

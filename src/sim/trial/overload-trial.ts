@@ -15,8 +15,8 @@ const IDLE_MS = 4000;
 const RECOVERY_MS = 10_000;
 /**
  * The most packets per member and second at which a cluster counts as idle. It allows for four heartbeats, for one ping
- * and its ack per period, and for some pings to dead members. The periodic pings count because members reduce them only
- * after a while without disturbance.
+ * and its ack per period, and for some pings to dead members. Members ping less often only after a while without
+ * disturbance, so the limit assumes the full rate.
  */
 const IDLE_PACKETS_MAX = 8;
 
@@ -37,7 +37,7 @@ const CAUSES = [
 
 export interface OverloadSetting {
   readonly members: number;
-  /** The share of the members that fall silent, and when, from the start of the overload. */
+  /** `killed` is the share of the members that crash silently. They do so `killedAtMs` after the overload begins. */
   readonly killed: number;
   readonly killedAtMs: number;
   /** The CPU during the overload, as a share of what the idle cluster needs. */

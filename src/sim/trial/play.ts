@@ -100,6 +100,9 @@ export interface TrialReport {
   readonly packets: number;
   /** Hash of the whole trace. Equal runs have equal hashes. */
   readonly digest: string;
-  /** @internal Hash of all packets. With the backend 'mixed', the byte counts that zones report may differ. */
+  /**
+   * @internal Hash of all packets. It may differ between a run with the backend 'mixed' and a run with one backend,
+   * because the byte counts that zones report may differ.
+   */
   readonly packetDigest: number;
 }

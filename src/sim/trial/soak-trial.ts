@@ -4,7 +4,10 @@ import { Soak } from '../soak/soak.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 interface SoakTrialOptions extends TrialOptions {
-  /** Some members are of release 0.3.0, so only what that gets right is checked. Default false. */
+  /**
+   * True when some members run release 0.3.0. Only behaviour that this release gets right is then checked. Default
+   * false.
+   */
   readonly isMixed?: boolean;
 }
 

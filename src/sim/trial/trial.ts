@@ -158,8 +158,9 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // Wait until the incarnations that refute forged updates have spread. A node that is far behind raises its copy by
-    // at most LEAP_MAX per exchange and gossips each step, so the cluster is not quiet before then.
+    // A member refutes a forged update by raising its incarnation, possibly very far. Wait until all nodes have caught
+    // up with it. A node raises its copy by at most LEAP_MAX per exchange and gossips each step, so the cluster is not
+    // quiet before then.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);

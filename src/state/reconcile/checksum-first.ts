@@ -26,8 +26,8 @@ const FLAG = {
 } as const;
 const FLAGS_ALL = 15;
 /**
- * A threshold for the number of differing records per writer. Above it, comparing the versions of all writers is
- * cheaper than comparing ranges.
+ * A threshold for the number of differing records divided by the number of writers. Above it, comparing the versions of
+ * all writers is cheaper than the full comparison.
  */
 const MANY_PER_WRITER = 1 / 16;
 
@@ -150,8 +150,8 @@ export class ChecksumFirstConversation implements Conversation {
     const { log } = this.#store;
     const isAnswer = (theirs.flags & (FLAG.equal | FLAG.foreign)) !== 0;
     const isAfter = (theirs.flags & FLAG.afterVersions) !== 0;
-    // A message with sums is allowed at the start and after versions, but never twice at the same point. Otherwise two
-    // sides could continue for ever.
+    // Our peer may send sums unasked only at the start and after the stage of versions, once each. It may send an
+    // answer to sums only while we wait for one. Otherwise the two sides could continue for ever.
     const isInTurn = isAnswer
       ? this.#isWaiting
       : isAfter
@@ -183,14 +183,17 @@ export class ChecksumFirstConversation implements Conversation {
     if (this.#kept) return this.#resume(nowMs, this.#kept);
     const isFew = Math.max(log.writers, theirs.versions.count) <= writersMax;
     const isGapped = (theirs.flags & FLAG.gappy) !== 0 || log.isGappy;
-    // Use the full comparison to fill an empty store, too. After an interruption it continues where it stopped, even if
-    // records were replaced.
+    // Also choose the full comparison when either store is empty. If that transfer is interrupted, the next full
+    // comparison continues where it stopped, even if records were replaced in between.
     const isEmpty = theirs.records.count === 0 || this.#store.index.size === 0;
     const stage = !isAfter && !isCovered && isFew && !isGapped && !isEmpty ? versions : full;
     return { reply: this.#stage(stage).begin(nowMs), isDone: false, refused: undefined };
   }
 
-  /** True when versions should be compared before this opening of the full comparison is answered. */
+  /**
+   * True when the peer's opening message of the full comparison shows so many differences that versions should be
+   * compared first.
+   */
   #isMuch(opening: Uint8Array): boolean {
     const { full } = this.#plan;
     const { log } = this.#store;
@@ -201,7 +204,7 @@ export class ChecksumFirstConversation implements Conversation {
     return bytes < (this.#options.budgetBytes ?? BUDGET_BYTES_DEFAULT) / 2;
   }
 
-  /** Answers the opening of the full comparison that was kept. */
+  /** Answers the opening message of the full comparison, which was set aside in #kept. */
   #resume(nowMs: number, opening: Uint8Array): Turn {
     this.#kept = undefined;
     const turn = this.#stage(this.#plan.full).receive(nowMs, opening);

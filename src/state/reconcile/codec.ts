@@ -166,7 +166,9 @@ export function readSum(input: MessageReader): RangeSum {
  */
 export class EntryWriter {
   readonly #out: MessageWriter;
-  /** Number of each writer, from 1 up, and its last written sequence. */
+  /**
+   * For each writer that this message has named: its number in the message, from 1 up, and its last written sequence.
+   */
   readonly #writers = new Map<string, { readonly number: number; sequence: number }>();
   #named = 0;
   #timeMs = 0;
@@ -233,7 +235,7 @@ export class EntryWriter {
   }
 }
 
-/** Fewest bytes of an entry, of a version and of a cover. */
+/** The minimum encoded sizes, in bytes, of a StateEntry, a WriterVersion and a Cover (port.ts). */
 export const ENTRY_BYTES_MIN = 8;
 const VERSION_BYTES_MIN = 4;
 const COVER_BYTES_MIN = 3;
@@ -300,7 +302,7 @@ export class EntryReader {
       const count = this.#in.count(2);
       if (count > RUNS_READ_MAX) this.#in.fail(REFUSED.oversized);
       for (let runs = count; runs > 0 && this.#in.refused === undefined; runs--) {
-        // There must be a gap before each run, otherwise it would belong to the previous one.
+        // Each run of sequence numbers must begin after a gap. Without one, it would be part of the previous run.
         const first = last + this.#in.varint(Number.MAX_SAFE_INTEGER - last);
         if (first < last + 2) this.#in.fail(REFUSED.malformed);
         last = first + this.#in.varint(Number.MAX_SAFE_INTEGER - first);

@@ -1,6 +1,9 @@
 import type { Cover, WriterLogView, WriterVersion } from './port.ts';
 
-/** Maximum size in bytes of a version in a message without the writer's name, and of one of its runs. */
+/**
+ * Upper estimates of encoded sizes, bytes. VERSION_BYTES is for a WriterVersion without its writer's name and its runs
+ * (`ahead`). RUN_BYTES is for each run.
+ */
 const VERSION_BYTES = 20;
 const RUN_BYTES = 8;
 
@@ -51,8 +54,9 @@ export function versionBytes({ writer, ahead }: WriterVersion, runsMax: number):
 }
 
 /**
- * Chooses as many versions as fit into `capacity` bytes. Those of the writers in this exchange come first. The others
- * follow from an offset that the salt chooses, so that every writer is sent eventually.
+ * Chooses as many versions as fit into `capacity` bytes. The writers in `first`, whose records this exchange has moved,
+ * come first. The other writers follow from an offset that `salt` chooses, so that every writer's version is sent in
+ * some exchange.
  */
 export function versionsToSend(
   log: WriterLogView,

@@ -1,14 +1,17 @@
 import { assert } from '../../util/assert.ts';
 import type { HashIndexView, RangeSum } from './port.ts';
 
-/** Slots per page. The index grows by a page, without copying. */
+/** A page holds 2^PAGE_BITS slots. The index grows by adding a page, so nothing has to be copied. */
 const PAGE_BITS = 10;
 const PAGE_MASK = (1 << PAGE_BITS) - 1;
-/** Words of a slot: position, fingerprint (low, high), and the next slot of its bucket plus one. */
+/**
+ * A slot has four words: its position, its fingerprint (low and high), and a link to the next slot in its bucket. The
+ * link is that slot's number plus one, so that 0 ends the chain.
+ */
 const SLOT_WORDS = 4;
 /**
- * The upper bits of a position select a part. Each part grows by itself, so no single write has to rebuild
- * everything.
+ * The index is divided into parts by the upper PART_BITS bits of a position (a key's hash). Each part grows separately,
+ * so no single write has to rebuild the whole index.
  */
 const PART_BITS = 8;
 const PARTS = 1 << PART_BITS;

@@ -6,7 +6,7 @@ import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { MessageHash, StateEntry } from './port.ts';
 
-/** The words that the hash of a version is made of: the writer's hash, `max` and `gc`. */
+/** The input for hashing a WriterVersion (port.ts): the hash of the writer's name, `max` and `gc`, two words each. */
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
 
@@ -80,7 +80,7 @@ export class StateHash implements MessageHash {
     this.keyId = this.#fingerprint.keyed(bytesOf('hearsay state key id')).high;
   }
 
-  /** Adds the hashes to the first MAP_RECORD fields of a message. */
+  /** Hashes `count` decoded records of a message. `fields` has one MAP_RECORD for each, which receives the hashes. */
   ofMessage(message: Uint8Array, count: number, fields: Int32Array): void {
     this.kernel.hash(message, this.#keyWords, count, fields);
   }
@@ -124,7 +124,7 @@ export class StateHash implements MessageHash {
     this.#take(this.#fingerprint.keyed(bytesOf(name)));
   }
 
-  /** Calculates `low` and `high` for a writer's version, from those of its name. */
+  /** Calculates `low` and `high` for a writer's version. `nameLow` and `nameHigh` are the hash of the writer's name. */
   ofVersion(nameLow: number, nameHigh: number, max: number, gc: number): void {
     VERSION[0] = nameLow;
     VERSION[1] = nameHigh;

@@ -59,7 +59,10 @@ export class PeelBackConversation implements Conversation {
   readonly #exchangeState: ExchangeState;
   readonly #entriesMax: number;
   #batchBytes = FIRST_BYTES;
-  /** All records with this stamp or a later one were sent, or have arrived in the meantime. */
+  /**
+   * Our position in the store's list of recent changes (RecentView). Each record with this stamp or a later one has
+   * been sent, or has arrived since the exchange began.
+   */
   #before: number;
   #isDry = false;
 

@@ -171,8 +171,8 @@ export interface WriterLogView {
   /** Sum of the hashes of (writer, max, gc). Equal versions have equal sums. */
   readonly sum: RangeSum;
   /**
-   * True when so many rumors were lost that a digest cannot name all gaps. Then everything after the last
-   * named gap would be sent again.
+   * True when the coverage of some writer has so many gaps, caused by lost rumors, that a digest of versions cannot
+   * list them all. Comparing versions would then resend everything after the last listed gap.
    */
   readonly isGappy: boolean;
   version(writer: string): WriterVersion | undefined;

@@ -236,7 +236,10 @@ export class RangeConversation implements Conversation {
     }
   }
 
-  /** Splits the root into enough children that a few more steps lead to lists. */
+  /**
+   * Adds the sums of the root's children to the opening message. It uses no more children than are needed to reach
+   * ranges that are small enough to list, unless the plan fixes their number (`openBits` 0).
+   */
   #open(draft: RangeDraft): void {
     const { openBits, splitBits, leafItems } = this.#plan;
     const { size } = this.#store.index;
@@ -314,7 +317,7 @@ export class RangeConversation implements Conversation {
     const wanted = new Set<number>();
     for (let i = 0; i < part.ids.length; i += idWords) wanted.add(idOf(part.ids, i, idWords));
     const left: number[] = [];
-    // A requested record that we no longer have was replaced in the meantime.
+    // Send the requested records that we still have. Any others were replaced since we listed them, and are skipped.
     this.#each(part, (low, high, slot) => {
       if (wanted.has(this.#ownId(low, high))) this.#put(draft, slot, low, high, left);
     });

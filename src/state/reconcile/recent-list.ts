@@ -7,8 +7,8 @@ const CAPACITY_MIN = 64;
  * (Demers et al. §1.5). A record that is new for anybody moves to the front. So a difference between two stores is
  * usually found near the front.
  *
- * New places are added at the end of an array. The old place of a slot stays empty until the array is full.
- * So a touch costs O(1), and the array has at most twice as many places as slots.
+ * A slot that changes is appended to an array. Its earlier entry stays there, unused, until the array is full and is
+ * compacted. So a change costs O(1), and the array has at most twice as many entries as there are slots.
  */
 export class RecentList {
   /** Slots and their stamps, oldest first. An entry is obsolete ("empty") when its slot has since got a newer stamp. */
@@ -68,7 +68,7 @@ export class RecentList {
     return this.#present[slot >>> PAGE_BITS]?.[slot & PAGE_MASK] ?? 0;
   }
 
-  /** Removes the empty places. Moves to a larger array when that frees too few places. */
+  /** Removes the obsolete entries from the arrays. Moves to larger arrays when that frees too little room. */
   #compact(): void {
     const slots = this.#slots;
     const stamps = this.#stamps;

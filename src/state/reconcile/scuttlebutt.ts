@@ -28,7 +28,10 @@ const FLAG = {
 const FLAGS_ALL = 31;
 const HEAD_BYTES = 32;
 const COVER_BYTES = 20;
-/** Maximum number of runs of a writer in a digest. Everything after the last one is sent again. */
+/**
+ * Maximum number of runs (WriterVersion.ahead in port.ts) that a digest lists for one writer. The peer resends all of
+ * that writer's records after the last listed run.
+ */
 const RUNS_MAX = 256;
 
 interface Message {
@@ -118,7 +121,8 @@ export class ScuttlebuttConversation implements Conversation {
       digest.push(version);
     }
     const isComplete = digest.length === all.length;
-    // With an incomplete digest the acceptor reports no coverage, however often the exchange is repeated.
+    // The acceptor reports no coverage in answer to an incomplete digest. Repeating this exchange would not change
+    // that, so a full comparison is needed.
     if (!isComplete) this.needsFull = true;
     return this.#encode(isComplete ? FLAG.whole : 0, digest);
   }
@@ -163,8 +167,8 @@ export class ScuttlebuttConversation implements Conversation {
       this.#owe(theirs.writer, missing, mine?.gc ?? 0);
       // Only an opening is answered with a digest.
       if (step === 0 && uncovered(theirs, mine).length > 0) this.#wanted.add(theirs.writer);
-      // One side has deleted tombstones that the other has not seen. Only a full comparison can find the old
-      // records.
+      // One side has collected tombstones that the other has never seen. The other side may still hold the deleted
+      // records, and only a full comparison can find those.
       if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
@@ -187,7 +191,8 @@ export class ScuttlebuttConversation implements Conversation {
     if (spans.length === 0) return;
     const { log, recent } = this.#store;
     this.#since ??= recent?.stamp;
-    // This is an estimate: it also counts writes that were replaced, as long as the writer has records.
+    // `width` estimates how many records are to be sent. It counts sequence numbers, so it may include writes that have
+    // since been replaced.
     let width = 0;
     for (let i = 0; i < spans.length; i += 2) {
       const from = spans[i] as number;

@@ -1,6 +1,6 @@
 /** Maximum number of records per block. */
 const BLOCK_MAX = 256;
-/** Two neighbouring blocks with no more records than this are merged. */
+/** Two neighbouring blocks are merged when together they have no more records than this. */
 const MERGE_MAX = 128;
 
 /** A flat array of (sequence, slot) pairs, one pair per record. */
@@ -9,12 +9,14 @@ type Block = number[];
 const NO_BLOCKS: Block[] = [];
 
 /**
- * Slots in the order of their sequences, from 1 up: a B-tree of two levels. Appending costs O(1), and
- * this is what a writer does. Inserting or removing elsewhere costs a binary search and moves at most 256
- * records.
+ * The slots of one writer's records, ordered by sequence number (from 1 up), in a B-tree of two levels. Appending, the
+ * usual case, costs O(1). Inserting or removing elsewhere costs a binary search and moves at most 256 records.
  */
 export class SequenceList {
-  /** The blocks. The list is empty while there is at most one record, as with most writers of a registry. */
+  /**
+   * The blocks, in ascending order. The first record is kept in #onlySequence and #onlySlot instead, and this array
+   * stays empty until a second one is added. Most writers of a registry have only one record.
+   */
   #blocks = NO_BLOCKS;
   #onlySequence = 0;
   #onlySlot = -1;

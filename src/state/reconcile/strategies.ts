@@ -8,9 +8,9 @@ import { ScuttlebuttConversation } from './scuttlebutt.ts';
 export const STRATEGY_ID = { range: 1, merkle: 2, scuttlebutt: 3, peelBack: 4, checksumFirst: 5 } as const;
 
 /**
- * Ranges of the hash space, split as deep as the number of records requires. The opening has 256 parts of the
- * root, later steps 16 each. These numbers were the best in measurements with 16 to 1,024 and 4 to 64
- * (docs/internals/reconciliation.md).
+ * Compares ranges of the hash space, split as deep as the number of records requires. The opening message splits the
+ * whole space into up to 256 ranges, and each later step splits a range into 16. These were the best values in
+ * measurements of 16 to 1,024 for the opening, and 4 to 64 for later steps (docs/internals/reconciliation.md).
  */
 const RANGE_PLAN: RangePlan = {
   name: 'range',

@@ -3,8 +3,8 @@ import type { RangeSum, WriterLogView, WriterVersion } from './port.ts';
 import { SequenceList } from './sequence-list.ts';
 
 /**
- * Maximum number of covered runs above a gap. Further runs are forgotten, which only causes their records to be sent
- * again.
+ * Maximum number of runs in a writer's `ahead` list, which holds the sequence numbers that we have seen beyond a gap
+ * (WriterVersion in port.ts). Further runs are forgotten, which only causes their records to be sent again.
  */
 const AHEAD_MAX = 256;
 
@@ -15,8 +15,8 @@ const AHEAD_MAX = 256;
 const WRITERS_MAX = 65_536;
 
 /**
- * With this many runs, a writer has too many gaps for a digest. The value is below AHEAD_MAX and below a digest's limit
- * of runs.
+ * The number of runs in `ahead` at which a writer counts as having too many gaps for a digest (`isGappy`). It is below
+ * both AHEAD_MAX and the most runs that a digest lists (RUNS_MAX in scuttlebutt.ts).
  */
 export const GAPS_MAX = 200;
 
@@ -47,9 +47,9 @@ class Writer extends SequenceList {
 }
 
 /**
- * Records by writer and sequence, and how much of each writer is covered (van Renesse et al. 2008: max(map);
- * chitchat: max version and gc version). Rumors arrive in any order. So covered runs above a gap are
- * remembered until the gap is filled.
+ * Indexes records by writer and sequence, and tracks which sequences of each writer the store has seen ("covers", see
+ * WriterVersion in port.ts). This is max(map) in van Renesse et al. 2008, and the max and gc versions in chitchat.
+ * Rumors arrive in any order, so sequences beyond a gap are remembered as runs until the gap is filled.
  */
 export class WriterLog implements WriterLogView {
   readonly #sum: RangeSum = { count: 0, low: 0, high: 0 };
@@ -179,8 +179,9 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Notes that a tombstone, the write `gc` of this writer, was deleted here. Earlier tombstones may be
-   * deleted too; nothing is said about other writes. `gc` never goes back.
+   * Notes that we have collected the tombstone with this writer and the sequence `gc`. The writer's earlier tombstones
+   * then count as possibly collected too, but only this one write is marked as covered. The writer's `gc` never
+   * decreases.
    */
   collect(name: string, gc: number): void {
     this.cover(name, gc - 1, gc);

@@ -1,6 +1,6 @@
 /**
- * First byte of a message about one map (docs/internals/wire.md §11). It follows the length of the map's name u8 and
- * the name. Those from 5 on travel in a NOTE.map.
+ * The kinds of messages about one map (docs/internals/wire.md §11). A message consists of the length of the map's name
+ * (u8), the name, the kind (u8), and the fields below. Kinds from 5 on are wrapped in a NOTE.map (wire/map-notes.ts).
  *
  *   rumors        entries | names of large records: count, (writer, sequence) ...
  *   want          names that rumors have announced; answered with rumors over a stream
@@ -22,9 +22,9 @@
  * Numbers are LEB128 varints, zigzag-encoded if signed; u8, u16 and u32 are little-endian. A writer's first mention in
  * a message is 0, length and name, and later ones are its number.
  *
- * The first byte of a message in an exchange names the strategy. After a 0, brotli (RFC 7932) follows; only members
- * with bit 3 of the capability flags get that, and only over streams. A short message that is alone goes as a packet, and
- * others in batches of about 256 KiB over streams.
+ * The first byte of a message in an exchange names the strategy. If that byte is 0, a message compressed with brotli
+ * (RFC 7932) follows instead. That form is sent only over streams, and only to members that announce EXT.packed. A
+ * single short message is sent as a packet. All others are sent over streams, in batches of about 256 KiB.
  */
 export const BODY = {
   rumors: 1,

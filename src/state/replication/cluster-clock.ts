@@ -18,7 +18,7 @@ const SAME_AGE_MS = 250;
 /** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
 const PAUSE_MS = 1000;
 const REPEAT_MS = 10_000;
-/** Members that are asked in one call of haveAllAnswered(). */
+/** The maximum number of members that one call of haveAllAnswered() asks. */
 const ROLL_CALL_MAX = 64;
 
 export interface ClusterClockPort {
@@ -41,10 +41,10 @@ export interface ClusterClockPort {
   settled(isConfirmed: boolean, errorMs: number): void;
 }
 
-/** A member's clocks, as differences to our monotonic clock. */
+/** One member's answer in a vote. Its clocks are stored as offsets from our monotonic clock. */
 interface Ballot {
   readonly name: string;
-  /** The clock of the member's machine, and the time that the member uses. */
+  /** `machineMs` is the clock of the member's machine. `usedMs` is the possibly corrected time that its maps use. */
   readonly machineMs: number;
   readonly usedMs: number;
   /** Since when it has used this time, on our monotonic clock. */
@@ -136,7 +136,10 @@ export class ClusterClock {
     return isChecked;
   }
 
-  /** True when all members are known to run this protocol. Sends a request to some of those that have not answered. */
+  /**
+   * True when every peer has answered a clock request, which shows that its release supports them. Otherwise it sends
+   * requests to some of the peers that have not.
+   */
   haveAllAnswered(nowMs: number): boolean {
     const missing = [...this.#peers].filter((name) => !this.#answered.has(name));
     for (const name of missing.slice(0, ROLL_CALL_MAX)) this.#ask(nowMs, name);

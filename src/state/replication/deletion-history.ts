@@ -5,7 +5,7 @@ import { readPurged, writePurged } from '../store/purged-tombstones.ts';
 /** The retry interval for a member that has not answered, ms, and the total number of attempts. */
 const RETRY_MS = 250;
 const TRIES = 3;
-/** Members whose history is fetched after the map was opened. */
+/** The number of members whose history is fetched after the map was opened. */
 const FIRST_SOURCES = 3;
 /** The shortest pause between two later fetches, ms. A history has up to 150 kB. */
 const PAUSE_MS = 300_000;
@@ -29,7 +29,10 @@ export class DeletionHistory {
   #sources = 0;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #mayHaveGaps = false;
-  /** The time from which the history is complete, including what other members sent us. On the clock of `nowMs`. */
+  /**
+   * The history holds all deletions since this time, counting those that other members sent us. It is a time on the
+   * monotonic clock (`nowMs`).
+   */
   sinceMs: number;
 
   constructor(nowMs: number, store: MapStore, ask: (to: string, body: Uint8Array) => void) {

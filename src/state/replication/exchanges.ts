@@ -73,7 +73,7 @@ interface Exchange {
   readonly inbox: Uint8Array[];
   /** True when we have sent a reply, and next() may return further messages. */
   isSending: boolean;
-  /** Messages that are ready, and whether a stream is being written. */
+  /** `outbox` holds the messages that wait to be sent. `isStreamOpen` is true while a batch is being written. */
   outbox: Uint8Array[];
   isStreamOpen: boolean;
   /** `isLast`: our own latest message ends the exchange. `areTheyDone`: the peer's latest message does. */
@@ -86,8 +86,8 @@ export interface ExchangeOptions {
   /** Maximum size in bytes of a message that is sent as a packet. */
   readonly packetBytes: number;
   /**
-   * Sends a message. With `ticket` ≠ 0, call sent() afterwards, because more messages wait. `isDense`: it is
-   * compressed already.
+   * Sends a message. A `ticket` other than 0 means that more messages wait for this one, so the sender must report the
+   * result to sent(). `isDense` is true when `body` is already compressed.
    */
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
   /** Sends a packet again, in a form that older versions ignore. */

@@ -3,8 +3,8 @@ import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparis
 import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
- * A replica of this age, ms, is assumed to have found the other replicas. A replica inherits the age of those that it
- * was compared with.
+ * A replica of this age, ms, is assumed to have found the other replicas. After a comparison with an older replica, a
+ * replica counts as being that old too.
  */
 const ESTABLISHED_MS = 10_000;
 /** Two copies of a map count as equally new when they were opened within this many ms of each other. */
@@ -125,8 +125,9 @@ export class InitialSync {
   }
 
   /**
-   * Returns a member that disappeared in the middle of its transfer to us. Such a member is ignored once we have
-   * completed a comparison with a replica that is at least as old as the records which that member sent.
+   * Returns a member that disappeared in the middle of its transfer to us, so that we may lack some of its records.
+   * Such a member no longer counts once we have completed a comparison with another replica that already existed when
+   * the oldest of the transferred records was written.
    */
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {

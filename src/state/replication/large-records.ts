@@ -6,11 +6,14 @@ import { type RecordName, readNames, writeNames } from './rumors.ts';
 
 /** Approximate bytes of records for one request. */
 const WANTED_BYTES_MAX = 1 << 20;
-/** How long a requested record is not requested again, ms, and the maximum number of such records. */
+/** After requesting a record, we do not request it again for ASKED_MS. At most ASKED_MAX requests are remembered. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
 
-/** A rumor carries only the name of a record that is too large for a packet. A member that lacks it requests it. */
+/**
+ * Transfers records that are too large for a packet. A rumor carries only the name of such a record (its writer and
+ * sequence), and a member that lacks the record requests it.
+ */
 export class LargeRecords {
   readonly #store: MapStore;
   readonly #asked = new Map<string, number>();

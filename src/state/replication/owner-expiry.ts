@@ -53,7 +53,10 @@ export class OwnerExpiry {
       this.review(nowMs, name, wasLive);
   }
 
-  /** Begins or ends the absence of an owner. `isExact` means that an absent owner has ended just now. */
+  /**
+   * Checks whether an owner is absent, and starts or cancels the countdown to the removal of its records. Pass
+   * `isExact` when the owner has failed or left just now, so that the time of its end is known.
+   */
   review(nowMs: number, owner: string, isExact = false): void {
     const absence = this.#absent.get(owner);
     if (this.#isLiving(owner, absence)) {

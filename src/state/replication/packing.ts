@@ -10,7 +10,8 @@ const BROTLI_PARAM_QUALITY = 1;
 const BROTLI_PARAM_LGWIN = 2;
 
 /**
- * Quality 2 needs 30 % fewer bytes than LZW and takes as long. Quality 4 doubles the time for 2 % more.
+ * Brotli's quality 2 produces 30 % fewer bytes than LZW in the same time. Quality 4 takes twice as long, and saves only
+ * another 2 %.
  */
 const PARAMS = { [BROTLI_PARAM_QUALITY]: 2, [BROTLI_PARAM_LGWIN]: 18 };
 

@@ -15,8 +15,8 @@ export interface Peer {
   /** True when the member can read packed (compressed) messages. */
   readonly unpacks?: boolean;
   /**
-   * True when the member is on the same ring as this node. The ring repairs missed records, so each record is sent only
-   * once.
+   * True when the member is on the same heartbeat ring as this node. Heartbeats carry the maps' checksums, so a missed
+   * record is noticed and repaired. Each record therefore has to be sent to this member only once.
    */
   readonly isRepaired?: boolean;
   /** True when the member announces which maps it has, and can tell us when owners have ended. */
@@ -76,7 +76,8 @@ export class PeerTracker {
   note(member: MemberLike): boolean {
     const { name } = member;
     if (member.replicates) this.#changed.set(name, member);
-    // A live member that is not a peer becomes a peer only with a later event, or with a record.
+    // The event says that the member has no maps. Ignore it if it is about another live member that is not a peer, and
+    // not about to become one. Such a member becomes a peer only through a later event or a record that it writes.
     else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
       this.#changed.set(name, undefined);
     return this.#changed.has(name);

@@ -95,7 +95,7 @@ export class ReplicaPeers {
     );
   }
 
-  /** True for a live member that has this map, or could have opened it a moment ago. */
+  /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(name: string): boolean {
     return this.#peers.get(name)?.isLive === true && !this.isUnknown(name);
   }
@@ -112,7 +112,9 @@ export class ReplicaPeers {
     return this.#setOf(this.#peers.get(name))?.has(name) === true;
   }
 
-  /** True for a member of another zone, when the map is local. */
+  /**
+   * True when the map is limited to our zone and the member is in another one, so that it does not exist for this map.
+   */
   isUnknown(name: string): boolean {
     return this.#isLocal && this.isRemote(name);
   }

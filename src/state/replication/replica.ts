@@ -21,7 +21,7 @@ import { readRumors, writeEntries } from './rumors.ts';
 import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
-/** The approximate limit on the bytes that are sent on request in one tick. */
+/** The approximate maximum of bytes that we send in answer to other members' requests, per gossip interval. */
 const GIVEN_BYTES_MAX = 8 << 20;
 /** The delay until the next exchange after one that found differences, ms. It is short, because there may be more. */
 const SOON_MS = 1000;
@@ -94,7 +94,7 @@ export class Replica {
    */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
-  /** When tick() last ran, and when it last renewed the budget for requests. */
+  /** `#tickMs` is when tick() last ran. `#renewedMs` is when it last reset the budget GIVEN_BYTES_MAX. */
   #tickMs: number;
   #renewedMs: number;
   /** The next member on the ring that has the map, if our direct successor does not have it. */
@@ -177,13 +177,16 @@ export class Replica {
     this.#collectAtMs = nowMs + Math.floor(prng.unit() * options.collector.intervalMs);
   }
 
-  /** Members that share the map, without this node. While synced() waits, also those that it is asking. */
+  /**
+   * The other members that share the map. While synced() waits, this includes the members that it is asking whether
+   * they have the map.
+   */
   peers(nowMs: number): readonly string[] {
     const unheard = this.#initialSync.unheard(nowMs);
     return unheard.length === 0 ? this.#replicaPeers.names : [...this.#replicaPeers.names, ...unheard];
   }
 
-  /** True for a live member that has this map, or could have opened it a moment ago. */
+  /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(member: string): boolean {
     return this.#replicaPeers.mayShare(member);
   }
@@ -220,7 +223,8 @@ export class Replica {
     }
     this.spreader.followZones();
     if (isReunion) this.#history.noteReunion();
-    // This node was alone and now has company, so its copy may be out of date, and nobody has its own records.
+    // This node was alone and now has peers. Its copy may be out of date, so start an exchange. No peer has the records
+    // that this node owns, so send those too.
     if (hadNobody && replicaPeers.size > 0) {
       this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
       for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
@@ -240,8 +244,8 @@ export class Replica {
   }
 
   /**
-   * Call this after a snapshot was restored. Its records are not sent at once, because most members have them, and
-   * others may have been deleted since. The next exchange shows which ones are new.
+   * Call this after a snapshot was restored. Its records are not sent at once, because other members already have most
+   * of them, and some may have been deleted since. The next exchange shows which records the others lack.
    */
   noteRestored(nowMs: number, latestMs: number): void {
     if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
@@ -276,7 +280,8 @@ export class Replica {
   #handle(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#replicaPeers.isUnknown(from)) return;
     const body = message.subarray(1);
-    // These records come through a slice leader, which need not have the map itself.
+    // These records were forwarded by a slice leader (protocol/fast/slice-leaders.ts). A leader need not have the map
+    // itself, so do not note the sender as a peer of this map.
     if (message[0] === RECORDS) {
       this.#hear({ nowMs, peer: from, by: 'slices' }, body);
       return;
@@ -367,7 +372,8 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
-      // Review all owners, because an exchange can make us know an owner's writer name without any of its records.
+      // Review all owners regularly, because we may learn of one without receiving any of its records: an exchange can
+      // report just its writer's version.
       for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
@@ -443,7 +449,8 @@ export class Replica {
 
   #partner(): string | undefined {
     const { distance } = this.#options;
-    // All members of a zone together compare about once per interval with another zone.
+    // Choose a partner in another zone with probability 1 / (members in our zone). Our zone as a whole then compares
+    // with another zone about once per interval.
     const { remoteZones, near } = this.#replicaPeers;
     const isRemote = remoteZones.size > 0 && this.#prng.unit() * (near.size + 1) < 1;
     const { names: peers } = (isRemote && [...remoteZones.values()][this.#prng.below(remoteZones.size)]) || near;
@@ -460,7 +467,8 @@ export class Replica {
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
     if (!report.isComplete) this.stats.exchangesFailed++;
-    // A new copy whose first partner has gone would stay empty until the next regular exchange.
+    // If this replica has completed no exchange yet and its partner has gone, try another member at once. Otherwise the
+    // replica would stay empty until the next regular exchange.
     const needsPartner = !this.#initialSync.hasFinishedAny && !this.#replicaPeers.mayShare(report.peer);
     if (needsPartner && this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
     const { entriesApplied, entriesSent, entriesObsolete } = report.stats;

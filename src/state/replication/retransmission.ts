@@ -11,8 +11,9 @@ const NUMBERS = 7;
  * versions have the number 0.
  *
  * Other packets are numbered 1 to 7, cyclically. The first repetition comes after 200 ms, and later ones with
- * exponential backoff; after a turn on streams only the head is repeated. A finished exchange answers with its last
- * packet, and an unknown one with `busy`.
+ * exponential backoff. A side that has sent its turn over streams repeats only a packet with the exchange's id and
+ * flags. A repetition for a finished exchange is answered with that exchange's last packet, and one for an unknown
+ * exchange with `busy`.
  */
 export class Retransmission {
   /** The time at which poll() next has a packet to resend. */

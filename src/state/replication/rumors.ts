@@ -6,7 +6,7 @@ import type { RecordTable } from '../store/record-table.ts';
 /** Maximum number of new records that wait to be sent. Anti-entropy finds the others. */
 const HOT_MAX = 2048;
 /**
- * A record that needs a larger part of a packet than this is announced by name. Members that do not have it
+ * A record that takes more than this share of a packet is only announced, by its name. Members that do not have it
  * request it, and get it over a stream.
  */
 const LARGE_SHARE = 0.6;
@@ -185,7 +185,10 @@ export function readNames(input: MessageReader): RecordName[] {
   return names;
 }
 
-/** Reads a packet of rumors. `entries` are those that the table does not hold; `copies` are the slots of the others. */
+/**
+ * Reads a packet of rumors. `entries` are the records that our table does not hold yet. For the records that it does
+ * hold, `copies` lists their slots.
+ */
 export function readRumors(
   bytes: Uint8Array,
   table: Pick<RecordTable, 'hash' | 'log'>,

@@ -10,14 +10,15 @@ import { isSentByName, RecordRumors } from './rumors.ts';
 /** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
 /**
- * Up to this many members get records directly from their origin. A larger cluster gets them through the slice leaders.
+ * Up to this many members get records directly from their origin. In a larger cluster the origin sends them to the
+ * slice leaders, each of which forwards them to its group of members (protocol/fast/slice-leaders.ts).
  */
 const DIRECT_MAX = 32;
 /** A pseudo receiver: our own engine, which sends to the slice leaders. */
 const SLICES = [''];
 /**
- * How many times a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
- * everybody, up to this number of members.
+ * A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. In a small cluster that
+ * is raised to one copy for each other member, but not beyond SEND_TO_ALL_MAX copies.
  */
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
@@ -126,21 +127,21 @@ export class Spreader {
     const isOurs = isOrigin || writer === this.#store.node;
     this.#hub.confirm(slot);
     if (arrival?.by === 'slices' || arrival?.by === 'relay') this.#hub.noteWriter(arrival.nowMs, writer);
-    // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
-    // is lost.
+    // The writer of a record sends it to the other zones itself. Each zone gets REMOTE_COPIES copies, in case one is
+    // lost.
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
     this.#planComparison(writer);
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // Nobody else in our zone has the record. Gossip it if it is large, because its origin alone could not serve the
-      // requests of all members.
+      // Nobody else in our zone has the record, so normally we send it once to each member. A large record is gossiped
+      // instead: each receiver has to request it, and we alone could not serve all these requests.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
-      // The record's writer may have reached nobody, so gossip it. But wait first for the copy that the writer may be
-      // about to send.
+      // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
+      // Gossip the record, but only after a delay, because the writer may still be about to send it.
       if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
       this.#addGossip(slot, false);
     }
@@ -221,9 +222,9 @@ export class Spreader {
   }
 
   /**
-   * True when we have to spread a record in our zone: it was relayed to us as the hub, or it came from another zone. A
-   * record that an unknown writer gossips to us counts too. A writer's first record can overtake its announcement of
-   * maps, and until that arrives we do not know its zone.
+   * True when we have to spread a record in our zone. That is so when it was relayed to us as the hub (hub-route.ts),
+   * or came from another zone. It is also so when its writer gossips it to us and is not a known peer yet. A writer's
+   * first record can overtake its announcement of maps, and until that arrives we do not know its zone.
    */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (

@@ -8,7 +8,7 @@ import { recordKey, SPACE } from '../store/record.ts';
 import type { Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
-/** The longest wait for a member to confirm a tombstone, in intervals. */
+/** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */
 const GRACE_INTERVALS = 40;
 /**
  * Collection waits for a failed member only while the number of tombstones is at most this share of the limit
@@ -42,12 +42,12 @@ interface Horizon {
  * Decides when tombstones may be deleted (Demers et al. 1987, §2: death certificates; chitchat has the same
  * goal, but only waits). A tombstone may be forgotten when every live member has it.
  *
- * To find this out, each node publishes a sum of all its tombstones up to a time, in its own namespace. (The
- * time is a multiple of the interval, so most nodes use the same one.) A node that has no tombstones does so
- * too when it sees that others have some. When the sums of all live members equal ours for the same times,
- * all of them have everything up to the earliest of these times, and we delete those tombstones. This costs a
- * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
- * node learns from the others that its old records have ended.
+ * To find this out, each node publishes a sum of all its tombstones up to a time, in its own namespace. (The time is a
+ * multiple of the interval, so most nodes use the same one.) A node that has no tombstones does so too when it sees
+ * that others have some. When the sums of all live members equal ours for the same times, all of them have everything
+ * up to the earliest of these times, and we delete those tombstones. This costs a few bytes per node and interval,
+ * however many tombstones there are, and nothing when there are none. A node that has missed the tombstones learns from
+ * the others that its old records were deleted or have expired.
  *
  * A failed member may be behind a partition, so collection waits for it during a grace period. If it returns after the
  * tombstones are gone, it learns only that its own version of a key was deleted. It may then receive and show a later
@@ -68,7 +68,7 @@ export class TombstoneCollector {
   #live: readonly string[] = [];
   /** When our time last jumped. */
   #steppedMs = Number.NEGATIVE_INFINITY;
-  /** When members that had the map have failed, the earliest first. */
+  /** For each failed member that had the map, the time of its failure. The earliest comes first. */
   readonly #failedMs = new Map<string, number>();
   /** Members whose sum was missing or different at the last check. */
   missing: readonly string[] = [];
@@ -131,7 +131,9 @@ export class TombstoneCollector {
     tombstones.collectUntil(commonMs);
   }
 
-  /** True when another member has published for this interval. */
+  /**
+   * True when some member has published a non-empty sum of tombstones for `untilMs` or later, and so waits for ours.
+   */
   #othersWait(untilMs: number): boolean {
     for (const slot of this.#store.group(SPACE.horizon, NO_GROUP)) {
       const value = this.#store.valueAt(slot);

@@ -3,7 +3,7 @@ const FIRST_PAGE_BYTES = 1 << 16;
 const PAGE_BYTES = 1 << 20;
 /** Block sizes are multiples of this. */
 const STEP = 16;
-/** Up to this size there is one class per step; above, there are four classes between two powers of two. */
+/** Up to this size, each multiple of STEP is a size class. Above it, there are four size classes per doubling. */
 const FINE_BYTES = 256;
 /** A string that is larger than this gets its own page. */
 const SHARED_MAX = 1 << 16;

@@ -15,7 +15,10 @@ const TOMBSTONE_BYTES_SHARE = 0.25;
 /** The minimum budget for tombstones, so that a small map keeps them until all members have them. */
 const TOMBSTONES_MIN = 10_000;
 const TOMBSTONE_BYTES_MIN = 4 << 20;
-/** The maximum number of horizon records. Each member has one. */
+/**
+ * The maximum number of horizon records. Each member has one, in which it publishes the checksum of its tombstones
+ * (replication/tombstone-collector.ts).
+ */
 const HORIZONS_MAX = 65_536;
 
 /** Counts a map's records against its limits. Only values count, so bookkeeping records never displace them. */
@@ -28,7 +31,10 @@ export class Capacity {
   #tombstones = 0;
   #tombstoneBytes = 0;
   #horizons = 0;
-  /** The number of records that outlive their writers, and the number of values among them. */
+  /**
+   * `sharedRecords` counts the records that stay when their writer is gone, that is, all except owned records and
+   * horizons. `sharedValues` counts the values among them.
+   */
   sharedRecords = 0;
   sharedValues = 0;
 
@@ -40,7 +46,9 @@ export class Capacity {
     return this.#values;
   }
 
-  /** The share of each limit that is used. `owner` is the first key of a node's own values. */
+  /**
+   * The share of each limit that is used. `owner` is the groupKey() of the namespace that `ownRecords` is measured for.
+   */
   usedBy(owner: RecordKey): MapSize {
     const { records, ownRecords, totalBytes } = this.#limits;
     return {

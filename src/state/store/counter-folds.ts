@@ -5,7 +5,10 @@ import type { OwnRecords } from './own-records.ts';
 import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 
-/** A counter with fewer retired parts than this is not folded, so it is exact whatever happens. */
+/**
+ * A counter is folded (see CounterFolds) only when at least this many of its parts are retired, that is, have not been
+ * written for the retention time. A counter with fewer is exact whatever happens.
+ */
 export const FOLDED_MIN = 32;
 /** The shortest time for which parts are kept, ms, even when `retentionMs` is less. */
 const KEPT_MS_MIN = 3_600_000;
@@ -105,7 +108,10 @@ export class CounterFolds {
     }
   }
 
-  /** False when the clocks have gone back so far that new parts would be taken for folded ones. */
+  /**
+   * False when the clocks have gone back so far that a new part could get a timestamp before the fold's `untilMs`. It
+   * would then wrongly count as included in the fold.
+   */
   #isPlausible({ untilMs }: Fold): boolean {
     return untilMs <= this.#store.wallMs - this.keptMs / 2;
   }

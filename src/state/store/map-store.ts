@@ -51,9 +51,9 @@ const BOOKKEEPING_BYTES = 64;
  * time, `wallMs`. `nowMs` is a clock that never jumps, for timeouts and intervals.
  *
  * - The last writer wins: the later stamp of the hybrid logical clock, then the writer's name.
- * - A deleted record is a tombstone until every live member has seen it (TombstoneCollector decides). Then some
- *   nodes keep it as dormant. The others know from their coverage that they have seen the end of older writes
- *   (reconcile/port.ts, `obsolete`).
+ * - A deleted record is a tombstone until every live member has seen it (TombstoneCollector decides). Then some nodes
+ *   keep it as dormant. The others recognize an older write of the key as deleted, because they have seen that write
+ *   and no longer hold the key (`obsolete` in reconcile/port.ts).
  * - A value expires by each node's own clock. Its record does not change, so there is nothing to replicate, and a
  *   node with a slower clock can still get it. From then on it counts as a tombstone here.
  * - The records of a node that is gone are removed, by each node itself (OwnerExpiry decides).
@@ -189,7 +189,9 @@ export class MapStore implements ReconcileStore {
     this.#store(entry, parseKey(key) as RecordKey, slot, held, true);
   }
 
-  /** True when a slot holds a value whose end has not been reported. */
+  /**
+   * True when a slot holds a value, and not a tombstone. An expired value counts until its expiry has been reported.
+   */
   #isValue(slot: number): boolean {
     return slot >= 0 && !this.#sets.ended.has(slot);
   }
@@ -257,7 +259,8 @@ export class MapStore implements ReconcileStore {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
-    // A member of an older release has expired this value too early, because its clock is ahead of ours.
+    // Do not accept a tombstone for an expiry that is still in our future. It comes from a member of an older release
+    // whose clock is ahead of ours.
     if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
       return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {
@@ -467,8 +470,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * The latest generation under which `node` has owned records, which is when that process opened the map by its own
-   * clock. 0 if there is none.
+   * The highest generation among the writer names under which `node` has owned records; 0 if there is none. A
+   * generation is the time at which that process opened the map, by its own clock.
    */
   generationOfOwner(node: string): number {
     const writers = this.#ownerWriters().filter((writer) => nodeOf(writer) === node);
@@ -526,7 +529,7 @@ export class MapStore implements ReconcileStore {
     return !this.tombstones.isObsolete(entry) && !this.tombstones.dormants.endOf(entry);
   }
 
-  /** Restores a record of a snapshot. Its coverage is restored separately. */
+  /** Restores a record of a snapshot. The coverage (which writes the store has seen) is restored separately. */
   restore(entry: StateEntry, key: RecordKey): void {
     if (!this.lacks(entry, key)) return;
     if (entry.timeMs > this.limitMs) this.restamper.noteRestoredAhead();

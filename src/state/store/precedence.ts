@@ -41,8 +41,8 @@ export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): 
 }
 
 /**
- * The latest stamp that the writer of a record has seen for its key. That is the record's own stamp, unless the time
- * has gone back.
+ * The latest stamp that the writer of a record had seen for its key. Normally that is the record's own stamp. If the
+ * writer's time went back, it is the later stamp of the version that the record replaced (`base`).
  */
 export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
   const base = baseTimeOf(value) < timeMs ? undefined : decodeValue(value)?.base;

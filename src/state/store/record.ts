@@ -18,9 +18,11 @@ import type { Stamp } from './clock.ts';
  * A tag is a dot: `writer@sequence`. A writer is `node#generation`, with `!` appended in the spaces 2 and 6. Numbers
  * are in base 36. The length of a set's element is written between the element and the tag.
  *
- * The key of a writer's later parts of a counter ends with `.sequence`. That of a fold ends with `writer.fold`, and a
- * fold holds two more numbers: the time up to which it contains all parts, and how often that time had to go back. The
- * fold with the most resets, then the latest time, replaces all other folds and those parts.
+ * A writer may have several parts of one counter. The keys of all but its first end with `.sequence`. Old parts are
+ * summed up in one record, called a fold (counter-folds.ts), whose key ends with `writer.fold`. A fold also holds the
+ * time up to which it contains all parts, and the number of resets, which is how often that time had to go back. The
+ * fold with the most resets wins, then the one with the latest time. It replaces all other folds and the parts that it
+ * contains.
  */
 export const SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horizon: 6 } as const;
 export type Space = (typeof SPACE)[keyof typeof SPACE];
@@ -29,7 +31,10 @@ const LENGTH_BYTES = 2;
 const GROUP_AT = 1 + LENGTH_BYTES;
 const EMPTY = new Uint8Array(0);
 
-/** The parts of a key. It is a view of the key's bytes, and so are the parts. */
+/**
+ * A record's key, parsed into its space, its group and the rest. Nothing is copied: this object and the byte arrays
+ * that it returns are views of the key's bytes.
+ */
 export class RecordKey {
   declare readonly space: Space;
   declare private readonly bytes: Uint8Array;
@@ -86,8 +91,9 @@ export function groupKey(space: Space, group: Uint8Array): RecordKey {
 }
 
 /**
- * The writer name of a node: its name, its generation, and whether it is for its own namespace. The writers
- * of a namespace are separate, so that they can be forgotten with it.
+ * Builds a node's writer name from the node's name and generation. `isOwn` appends `!`, for writes to the node's own
+ * namespace. These writes have a separate writer name, so that the writer can be forgotten when the namespace is
+ * removed.
  */
 export function writerOf(node: string, generation: number, isOwn: boolean): string {
   return `${node}#${generation.toString(36)}${isOwn ? '!' : ''}`;
@@ -150,8 +156,8 @@ export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): 
     case SPACE.horizon:
       return isOwn && textOf(key.rest) === nodeOf(writer);
     case SPACE.counter:
-      // The same node under a later writer name may write it too, because it may have to defend its earlier
-      // writes.
+      // Compare only the nodes, not the whole writer names. A node that has a new writer name may have to rewrite the
+      // part that it wrote under its old one.
       return !isOwn && nodeOf(textOf(key.rest)) === nodeOf(writer);
     default: {
       const tag = key.space === SPACE.set ? parseElement(key.rest)?.tag : key.rest;
@@ -161,8 +167,9 @@ export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): 
 }
 
 /**
- * The first byte of a value says what follows: its expiry time, and the stamp of what it replaced. Releases up to 0.3.0
- * turn an expired value into a tombstone with that time.
+ * The flags in the first byte of a value. They say which fields follow: the expiry time (`expires`), and the stamp of
+ * the version that the value replaced (`base`). A tombstone may have an expiry time too, because releases up to 0.3.0
+ * turn an expired value into such a tombstone.
  */
 const FLAG = { expires: 1, base: 2 } as const;
 
@@ -201,7 +208,10 @@ export function baseTimeOf(value: Uint8Array): number {
   return headNumber(value, FLAG.base);
 }
 
-/** The first number that belongs to a flag of the head; 0 without that flag. */
+/**
+ * Reads the first number of the field that `flag` announces in a value's head. Returns 0 when the flag is not set, and
+ * -1 when the head is invalid.
+ */
 function headNumber(value: Uint8Array, flag: number): number {
   const flags = value[0];
   if (flags === undefined || (flags & ~(FLAG.expires | FLAG.base)) !== 0) return -1;

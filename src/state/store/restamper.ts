@@ -105,8 +105,9 @@ export class Restamper {
   }
 
   /**
-   * Defends `held` against `entry`, which has a later stamp. If `entry` was nevertheless written before `held`, the
-   * time went back in between, and `held` needs a new stamp. Returns true when `held` stays.
+   * Defends the stored record `held` against an incoming `entry` with a later stamp. That stamp misleads if `entry` was
+   * written first and the time went back before `held` was written. `held` then stays and needs a new stamp. Returns
+   * true when `held` stays.
    */
   defend(nowMs: number, slot: number, held: StateEntry, entry: StateEntry): boolean {
     if (!this.#precedes(entry, held)) return false;
@@ -144,7 +145,10 @@ export class Restamper {
   }
 }
 
-/** True for the tombstone of an expired value, or a dormant one that was awakened. Its stamp is not ours. */
+/**
+ * True for the tombstone of an expired value, and for a dormant tombstone that was reactivated. The stamp of either is
+ * taken from an earlier write, and not from our clock.
+ */
 function isDerived({ kind, value }: StateEntry): boolean {
   return kind === KIND.tombstone && decodeValue(value)?.base.timeMs === 0;
 }

@@ -33,8 +33,8 @@ class SlotsBy<Id> {
 }
 
 /**
- * Groups the slots of a map's records: by their group, by whether they have ended, and by the second in which they
- * will expire.
+ * Indexes the slots of a map's records in three ways: by their key's group (RecordKey.group), by whether they are
+ * deleted or expired ("ended"), and by the second in which they will expire.
  */
 export class SlotSets {
   /** The slots of each group, except for the shared space, which contains most of a map. */

@@ -23,7 +23,7 @@ export interface StoreConflict {
   readonly key: Uint8Array;
   readonly winner: { readonly payload: Uint8Array | undefined; readonly node: string };
   readonly loser: { readonly payload: Uint8Array | undefined; readonly node: string };
-  /** True on the node whose write has lost. Only this node may write again. */
+  /** True on the node whose write has lost. Only that node may write a merged value to resolve the conflict. */
   readonly isOurs: boolean;
 }
 

@@ -48,7 +48,7 @@ export class Tombstones {
     return this.#ended.size;
   }
 
-  /** The sum of all tombstones whose deletion or expiry is not later than `untilMs`. */
+  /** The checksum (count and sum of fingerprints) of all tombstones whose deletion or expiry is not after `untilMs`. */
   sum(untilMs: number): RangeSum {
     const sum = { count: 0, low: 0, high: 0 };
     for (const [slot, endMs] of this.#ended) if (endMs <= untilMs) this.#store.table.addTo(sum, slot);
@@ -83,7 +83,8 @@ export class Tombstones {
     assert(this.#ended.has(slot), 'a value is collected as a tombstone');
     const { table } = this.#store;
     const { key, writer, sequence, timeMs, counter, value } = table.read(slot);
-    // Do not keep tombstones of records that only one node may write: nobody else can restore those.
+    // Keep no dormant copy for a record that only one node may write: a record in its namespace (the writer name ends
+    // with `!`) or its part of a counter. No other node could write that tombstone again.
     const isOwned = writer.endsWith('!') || key[0] === SPACE.counter;
     if (!isOwned && this.isKeptHere(key))
       this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.#store.wallMs }, expiryOf(value) > 0);

@@ -9,7 +9,9 @@ const RETRY_MS = 1000;
 
 /** Follows the alarms of a run, and throws at the first violation. */
 export function checkAlarms(ledger: readonly ActorEntry[]): void {
-  /** Whether each call with a known outcome has set its alarm. */
+  /**
+   * By call id: true when the call has set its alarm, false when it failed. Calls with an unknown outcome are omitted.
+   */
   const outcomes = new Map<string, boolean>();
   let healedAt = 0;
   for (const entry of ledger) {

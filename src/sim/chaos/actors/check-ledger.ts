@@ -14,7 +14,7 @@ interface Phase {
 export function checkActorLedger(ledger: readonly ActorEntry[]): void {
   let phase: Phase = { faults: undefined, over: true, settled: true, healed: true };
   const beginnings = new Map<string, Phase>();
-  /** Whether each reservation with a known outcome has been applied. */
+  /** By call id: true when the reservation succeeded, false when it failed. Unknown outcomes are omitted. */
   const reservations = new Map<string, boolean>();
   for (const entry of ledger) {
     const { type } = entry;

@@ -18,7 +18,10 @@ export const shopKey = (pair: number): string => `shop-${pair}`;
 /** The state of a wallet or a shop. */
 export interface Account {
   cents: number;
-  /** The ids of transfers of one cent: those that a wallet has yet to deliver, or that a shop has received. */
+  /**
+   * The ids of transfers, each of one cent. A wallet lists those it has yet to deliver, and a shop those it has
+   * received.
+   */
   transfers: string[];
 }
 
@@ -34,11 +37,11 @@ export interface Reminder {
   isCancelled?: true;
 }
 
-/** What the processes of a run and its conductor record, in the order of the events. */
+/** The events of a run, in order. They are recorded by its processes, and by the ActorRun that drives them. */
 export type ActorEntry =
   | HostEvent
   | { readonly type: 'began'; readonly id: string }
-  /** A reservation or a delivery. `code` is that of its error. */
+  /** A call that reserves or delivers money has ended. `code` is its error code, if it failed. */
   | {
       readonly type: 'ended';
       readonly id: string;
@@ -54,9 +57,11 @@ export type ActorEntry =
   | { readonly type: 'over' }
   /** The shards have settled after the faults, so no call that begins from now on may fail. */
   | { readonly type: 'settled' }
-  /** The faults ended HEALING_MS ago, so no call that has begun since may fail any more. `at` is ms since 1970. */
+  /**
+   * The faults ended HEALING_MS ago. From now on, no call that began after their end may fail. `at` is ms since 1970.
+   */
   | { readonly type: 'healed'; readonly at: number }
-  /** A call that sets an alarm has ended. `code` is that of its error. */
+  /** A call that sets an alarm has ended. `code` is its error code, if it failed. */
   | { readonly type: 'alarmSet'; readonly id: string; readonly code?: string }
   /** All alarms that were ever set, read at `now` or later. */
   | { readonly type: 'alarmAudit'; readonly now: number; readonly reminders: readonly Reminder[] }

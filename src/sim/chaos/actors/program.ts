@@ -27,7 +27,10 @@ interface Methods {
 const READY_MS = 5000;
 const ALL_PAIRS = Array.from({ length: PAIRS }, (_, pair) => pair);
 
-/** A host of wallets that pay shops, in the two calls that docs/actors.md describes, and of actors with alarms. */
+/**
+ * The program of one host. It runs wallets that pay shops, and actors with alarms. A payment takes two calls, reserve()
+ * and deliver(), as docs/actors.md describes.
+ */
 export class ActorProgram {
   readonly #cluster: Cluster;
   readonly #port: ActorProgramPort;
@@ -84,7 +87,7 @@ export class ActorProgram {
     return this.#reminders.setFailing();
   }
 
-  /** Resolves when this host is ready, or with what it waits for after READY_MS. */
+  /** Resolves with undefined when this host is ready. If it is not ready within READY_MS, resolves with the reason. */
   async whyNotReady(): Promise<string | undefined> {
     const late = new AbortController();
     void this.#port.sleep(READY_MS).then(() => late.abort());

@@ -8,8 +8,9 @@ const KEYS = Array.from({ length: 24 }, (_, i) => `reminder-${i}`);
 /** The keys whose alarm handlers always fail. They run alongside the healthy keys. */
 const [THROWING_KEY, HANGING_KEY] = ['throwing', 'hanging'];
 /**
- * The upper bounds from which an alarm's delay is drawn, ms. The last one exceeds HORIZON_MS, so some alarms are at
- * first only in the store, and not in their host's memory.
+ * An alarm's delay is drawn at random up to one of these bounds, ms. A host keeps only the alarms of the next 5 s in
+ * memory (HORIZON_MS in actors/alarms/shard-alarms.ts). The last bound exceeds that, so some alarms are at first only
+ * in the store.
  */
 const DELAYS_MS = [1, 500, 500, 9000];
 

@@ -10,8 +10,9 @@ interface Write {
 }
 
 /**
- * Follows the contents of shards, and throws at the first violation. An acknowledged write may be missing
- * only if its process has ended, or if two copies had both answered and the loss was reported.
+ * Follows the contents of shards, and throws at the first violation. An acknowledged write may be missing in only two
+ * cases: the process that held it has ended, or two copies of its shard had both answered calls and the loss was
+ * reported.
  */
 export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge }: ShardSetup): void {
   const hasQuorum = (options.quorum ?? 1) > 1;

@@ -42,7 +42,7 @@ export interface HostTestbed<Program, Entry> {
 export interface HostFault {
   readonly kind: 'cut' | 'pause' | 'block' | 'join' | 'leave' | 'kill' | 'restart';
   readonly hosts: readonly string[];
-  /** When it begins in its episode, and how long a cut, a pause or a block lasts, ms. */
+  /** `atMs` is when the fault begins within its episode. `ms` is how long a cut, a pause or a block lasts. */
   readonly atMs?: number;
   readonly ms?: number;
 }

@@ -1,7 +1,7 @@
 import type { ShardLoss } from '../../../shards/types.ts';
 import type { HostEvent } from './hosts.ts';
 
-/** What the processes of a run and its conductor record, in the order of the events. */
+/** The events of a run, in order. They are recorded by its processes, and by the ShardRun that drives them. */
 export type LedgerEntry =
   | { readonly type: 'gain' | 'lose'; readonly host: string; readonly id: number; readonly writes: readonly string[] }
   | { readonly type: 'ran'; readonly host: string; readonly id: number; readonly write: string }

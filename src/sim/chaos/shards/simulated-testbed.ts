@@ -51,7 +51,7 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
 
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
     if (how === 'leave') await this.#simulation.cluster(name).leave();
-    // About half of the crashes are observed, and the others are silent.
+    // About half of the crashes close the host's sockets, so the other hosts notice them at once. The rest are silent.
     else this.#simulation.crash(name, { closeSockets: this.#ledger.length % 2 === 0 });
   }
 
