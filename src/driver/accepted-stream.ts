@@ -84,7 +84,7 @@ export class AcceptedStream {
     this.#isBegun = true;
     this.#received += chunk.length;
     this.#streams.read(this.#reader, chunk, (result) => this.#serve(result));
-    // The memory of a running decode job cannot be freed before it has finished.
+    // Report the buffered bytes to the memory budget. While a job decodes them (`isDeferred`), they cannot be freed.
     if (!this.#isServing) this.#account.hold(this.#reader.heldBytes, this.#reader.isDeferred);
   }
 
@@ -153,8 +153,8 @@ export class AcceptedStream {
   }
 
   /**
-   * True when the sender is a member or has a key. A delta push-pull request of a few bytes can ask for all our rows,
-   * so only these senders get such an answer. This check scans all members.
+   * True when the sender has a member's IP address, or must have an encryption key. Only such senders get a long answer
+   * to a delta push-pull, in which a request of a few bytes can ask for all our rows. This check scans all members.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;
@@ -162,8 +162,8 @@ export class AcceptedStream {
   }
 
   /**
-   * Sends an answer unless it is much longer than the request. The only long answer that an unknown sender can get is
-   * our full state, which does not pass through here.
+   * Sends an answer unless it is much longer than the request, so that an unknown sender cannot use us for
+   * amplification. Answers with our full state are the one exception, and are not sent through this method.
    */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);

@@ -10,8 +10,9 @@ import { whyFailed } from './stream-problems.ts';
 /** The first and the longest pause between two attempts, ms. The pause doubles, so that blocked TCP costs little. */
 const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
 /**
- * The number of immediate reconnects that are allowed within PAUSE.firstMs after a connection has closed. The operating
- * system closes the sockets of a process one by one, so its listener may still accept the first attempt.
+ * After a connection has closed, this many reconnects within PAUSE.firstMs are made without a pause. One is not enough:
+ * the operating system closes the sockets of a dead process one by one, so its listener may still accept the first
+ * attempt.
  */
 const QUICK_ATTEMPTS = 4;
 /** TCP counts as blocked when attempts have failed for this many ms, with no success between them. */

@@ -39,8 +39,8 @@ export class FailedMembers {
   }
 
   /**
-   * Returns the time at which this member failed. Returns undefined unless the failed process had the same start time,
-   * so a restarted member does not match. Call it before onEvent(), which forgets members that are back.
+   * Returns the time at which this member failed. The start time must match too, so the result is undefined for a
+   * member that has restarted since. Call it before onEvent(), which forgets members that are back.
    */
   failedMs({ name, startedMs }: FailedMember): number | undefined {
     const failed = this.#failed.get(name);

@@ -108,7 +108,7 @@ export class MapDriver {
     const nowMs = this.#now();
     this.#updatePeers();
     if ((this.#replicator.dueMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#replicator.tick(nowMs);
-    // If a listener throws and the process survives that, the next turn continues.
+    // Start with true: if work() throws because of a program's listener, `finally` still schedules the next turn.
     let hasMore = true;
     try {
       hasMore = this.#replicator.work(nowMs);

@@ -59,7 +59,7 @@ export class NodeDriver {
     engine.useKeeper(heartbeatTable.keeper(0));
   }
 
-  /** Call this when a heartbeat table with one row has missed a heartbeat, or was polled late. */
+  /** Call this when this node's own heartbeat table (it has only row 0) has missed a heartbeat, or was polled late. */
   onAlarm(heartbeatTable: HeartbeatTable): void {
     this.turn((nowMs) => {
       heartbeatTable.endSilence(0, nowMs);
@@ -94,8 +94,8 @@ export class NodeDriver {
   }
 
   /**
-   * Collects a datagram for handlePackets(). Engines that share a codec must take turns: call no other engine before
-   * handlePackets(). `content` is what the socket has decrypted.
+   * Collects a datagram for handlePackets(). If engines share a codec, call handlePackets() before you call any other
+   * engine. `content` is the plain text, if the socket has already decrypted the datagram.
    */
   addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;

@@ -43,8 +43,8 @@ export class NodeStreams {
   }
 
   /**
-   * Reads the next bytes of a stream. `done` gets the result, either now or after a job has opened the
-   * message.
+   * Feeds a chunk to a stream's reader. `done` is called once a message is complete: either now, or after a background
+   * job has decrypted and decompressed it.
    */
   read(reader: StreamReader, chunk: Uint8Array, done: (result: StreamResult) => void): void {
     const step = reader.pushOrDefer(chunk);

@@ -96,7 +96,7 @@ export class OpenedStream {
 
   #hearEnd(error: Error | undefined): void {
     this.#isClosed = true;
-    // An answer that is still being decoded has arrived completely, so this is not a failure.
+    // If the answer is still being decoded or processed, it has arrived completely, so the close is not a failure.
     if (this.#isOver || this.#reader.isDeferred || this.#isTaking) return;
     if (error) this.#fail(error);
     else if (this.#request.expectsReply) this.#fail(new Error(NO_ANSWER));

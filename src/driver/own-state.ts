@@ -5,8 +5,8 @@ import type { Pace } from './pace.ts';
 import type { NodeWorld } from './world.ts';
 
 /**
- * The limit on the bytes of answers that are written in one turn. The operating system copies up to a few MiB of each
- * answer.
+ * The limit on the bytes of answers that are written in one turn. A write takes time on this thread, because the
+ * operating system copies up to a few MiB of the answer at once.
  */
 const TURN_BYTES = 2 * 1024 * 1024;
 

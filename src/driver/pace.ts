@@ -21,8 +21,8 @@ export class Pace {
   }
 
   /**
-   * Runs a piece of work as soon as a pass has space for it, in the order of the calls. `share` is the part of a pass
-   * that it needs.
+   * Runs a piece of work in the first event-loop pass that has room for it, in the order of the calls. `share` is the
+   * fraction of a pass's budget that it uses.
    */
   next(run: () => void, share = 1): void {
     this.#waiting.push({ share, run });

@@ -37,8 +37,9 @@ export class Rejoiner {
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
   /**
-   * Some members may have returned since the last quick round. This is the earliest time at which one of them had
-   * failed. Members that failed shortly before that time, or later, are pinged next, because they may be back too.
+   * The earliest failure time among the members that have returned since the last quick round; Infinity if none has.
+   * The next quick round pings the members that failed shortly before that time or later, because they may be back too.
+   * A new refutation of ours counts like a return, with the current time.
    */
   #absentSinceMs = Number.POSITIVE_INFINITY;
   /**
@@ -79,8 +80,9 @@ export class Rejoiner {
   }
 
   /**
-   * Called when we were alone and have found a cluster through a seed. If we had lost contact with a cluster before,
-   * its members may have forgotten us and send no notice, so we notify ourselves.
+   * Called when we were alone and have found a cluster through a seed. Members normally notify a node that returns
+   * after they declared it dead (ReturnNotices), but by now they may have forgotten us. So if we had lost contact with
+   * other members before, we give ourselves that notice.
    */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);

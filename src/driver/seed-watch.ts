@@ -7,8 +7,8 @@ import type { RejoinPort } from './rejoin-port.ts';
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
- * About this many members of a cluster take part in a quick round. Each of them asks at most this many addresses of a
- * seed.
+ * About this many members of a cluster take part in a quick round (see SeedWatch). It is also the maximum number of
+ * addresses per seed that each of them asks.
  */
 export const SEED_WATCHERS = 3;
 /**
@@ -142,7 +142,7 @@ export class SeedWatch {
     if (event.type === 'done') {
       const report = this.#joins.get(event.request);
       this.#joins.delete(event.request);
-      // The engine is still reporting events, and the report may start the next join.
+      // Defer the callback: it may start the next join, and the engine cannot be called while it reports events.
       if (report) this.#port.clock.soon(() => report(event.ok ? undefined : event.detail));
     } else if (event.type === 'dead' || event.type === 'leave') {
       this.#hasLoss = true;
@@ -157,7 +157,7 @@ export class SeedWatch {
     this.#endStart();
   }
 
-  /** A random draw that is true for about `members` of the cluster's members. */
+  /** Randomly decides whether this node takes part, so that about `members` nodes of the whole cluster do. */
   #isAmong(members: number): boolean {
     return this.#port.prng.unit() * this.#port.engine.aliveCount < members;
   }
@@ -230,7 +230,8 @@ export class SeedWatch {
     round.found += found;
     round.others += others.length;
     round.problems.push(...problems.map((why) => ({ why })));
-    // A seed without a port may listen at the default port or at ours.
+    // A seed without a port may listen at the default port or at ours. `twins` are the addresses with our port. A seed
+    // counts as present if a live member is at either address.
     const twins = neighbours.filter(({ port }) => port === engine.config.address.port);
     const twinsOf = ({ ip }: Address): Address[] => twins.filter((twin) => sameHost(twin.ip, ip));
     const absent = others.filter((address) => ![address, ...twinsOf(address)].some((one) => engine.isLiveAt(one)));
@@ -264,7 +265,9 @@ export class SeedWatch {
           round.onJoined();
           if (wasAlone && engine.aliveCount > 1) this.#onFound();
         } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
-        // Always complete the search of this machine's ports. It is cheap, because closed ports refuse at once.
+        // Returning the credit lets the round ask another address. A quick round gets it back only for an optional
+        // address, so that the search of this machine's ports always completes. That is cheap, because closed ports
+        // refuse at once.
         if (round.isThorough || isOptional) round.credit++;
         this.#ask(round);
         this.#close(round);

@@ -1,7 +1,4 @@
-/**
- * Limit for the memory of all streams that others opened to one host: unfinished messages, and answers that
- * are not sent yet.
- */
+/** Limit for the memory of all incoming streams together: unfinished messages, and answers that are not sent yet. */
 export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Tracks how much of the budget one stream uses. */
@@ -12,8 +9,8 @@ export interface StreamAccount {
    */
   hold(bytes: number, isFixed: boolean): void;
   /**
-   * Reports that the stream holds this answer until the system has taken it; undefined releases it. Streams with the
-   * same array share its cost.
+   * Reports that the stream holds this answer until the operating system has accepted it; undefined releases it.
+   * Streams that hold the same array share its cost.
    */
   send(answer: Uint8Array | undefined): void;
   /** The stream has ended. */

@@ -5,8 +5,8 @@ import type { Clock } from '../util/clock.ts';
 import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
 
 /**
- * Opens and packs messages that are too large for one turn of the engine's thread. `done` is called in a
- * later turn.
+ * Decodes (`open`) and compresses messages that are too large to handle in one turn of the engine's thread. `done` is
+ * called in a later turn.
  */
 export interface StreamJobs {
   open(job: OpenJob, done: (outcome: OpenOutcome) => void): void;

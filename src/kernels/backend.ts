@@ -37,7 +37,10 @@ import { loadNative, type NativeAddon, type NativeLoad } from './native.ts';
 /** `auto` uses the addon when it loads, else TypeScript. */
 export type BackendRequest = BackendName | 'auto';
 
-/** Makes kernels of one kind, each in a new arena. A table needs interners of the same backend. */
+/**
+ * A factory for either native or TypeScript kernels, each in a new arena. The two cannot be mixed: a table needs
+ * interners of the same backend.
+ */
 export interface Backend {
   readonly name: BackendName;
   /** Why this backend was chosen, as human-readable text. Stats and the command line show it. */

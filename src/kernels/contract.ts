@@ -81,10 +81,10 @@ export const MERGE_FLAG = {
 export const FAST_PATH = {
   /** Pings from which the engine would learn nothing. */
   pings: 1,
-  /** Updates that come from our slice leader, or directly from the member where they originate. */
+  /** Updates that come from our slice leader (see sliceRank()), or directly from the member where they originate. */
   fromLeader: 2,
   fromOrigin: 4,
-  /** Among those updates, also the alive messages of unknown members. */
+  /** With `fromLeader` or `fromOrigin`: also handle alive messages about members that the table does not know yet. */
   joins: 8,
   all: 15,
 } as const;
@@ -430,11 +430,11 @@ export interface MapRecords {
   hash(message: Uint8Array, key: Int32Array, count: number, fields: Int32Array): void;
 }
 
-/** AES-GCM with one key. A box is a nonce of 12 bytes, a text, and a tag of 16 bytes. */
+/** AES-GCM with one key. A `box` is one buffer with a 12-byte nonce, then the text, then a 16-byte tag. */
 export interface Cipher {
   /** Encrypts the text in place, and writes the tag. `aad` is authenticated too. */
   seal(box: Uint8Array, aad: Uint8Array): void;
-  /** Decrypts the text into `plain`, which has its length. Returns false when the tag is wrong. */
+  /** Decrypts the box's text into `plain`, which must be as long as that text. Returns false when the tag is wrong. */
   open(box: Uint8Array, aad: Uint8Array, plain: Uint8Array): boolean;
   /** Frees its copy of the key. Do not use it afterwards. */
   wipe(): void;

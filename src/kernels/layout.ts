@@ -190,8 +190,9 @@ export const TABLE = {
   outOffset: 4288,
 } as const;
 /**
- * The latest changes of members, without confirmations, conflicts and removals. Entry n is at n modulo `entries`. The
- * fields up to `incarnation` are those of CHANGE.
+ * An entry of the journal, which is a ring buffer of the latest member changes. Changes of the kinds `confirm`,
+ * `conflict` and `reap` are not recorded. Entry n is at index n modulo `entries`. The fields up to `incarnation` are
+ * the same as in CHANGE.
  */
 export const JOURNAL = {
   kind: 0,
@@ -403,7 +404,7 @@ export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, stri
  */
 export const DELTA_FLAG = {
   status: 3,
-  /** Together with `ext`, instead of a status: the row is alive, and its start time follows the capability flags. */
+  /** Reuses a status bit. If `ext` is set too, the row is alive, and its start time follows the capability flags. */
   start: 1,
   ip16: 4,
   samePort: 8,
@@ -413,7 +414,9 @@ export const DELTA_FLAG = {
   sameMeta: 64,
   sameIp: 128,
 } as const;
-/** Maximum number of bytes that one row can add to a column. Columns are longer than a block by this number. */
+/**
+ * Maximum number of bytes that one row can add to a column. Each column's buffer has this much beyond the block size.
+ */
 export const DELTA_ROW_BYTES_MAX = 1152;
 
 /** Rounds up to the alignment of sections. */

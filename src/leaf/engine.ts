@@ -130,7 +130,10 @@ export class LeafEngine {
   #broadcasts = 0;
   /** The ids of broadcasts that we may lack, each with the time at which we request them. */
   #doubts: { readonly link: CoreLink; readonly ids: Uint8Array; readonly dueMs: number }[] = [];
-  /** False until a core member has sent us a list of core members. Until then we attach to any one member. */
+  /**
+   * False until a core member has sent us the list of core members. Until then we attach to just one, whichever
+   * answers.
+   */
   #hasPlaces = false;
   readonly #neighbours: Neighbours;
   /** When to look for other leaves. */
@@ -359,7 +362,8 @@ export class LeafEngine {
   }
 
   #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {
-    // The seed that we are attached to may be one of the preferred core members, under another address.
+    // The sender has the boot id of our guide (see CoreLink.isGuide), so it is the same process under another address.
+    // If that address is a preferred one, keep the link as a regular one.
     const guide = this.#links.find(({ core, isGuide }) => isGuide && core === message.word(0));
     if (guide && this.#search.prefers(from, LINKS)) guide.isGuide = false;
     const attached = this.#links.map(({ core }) => core);
@@ -488,8 +492,8 @@ export class LeafEngine {
     this.#search.places = places;
     if (this.#hasPlaces) return;
     this.#hasPlaces = true;
-    // Unless this member is one of our preferred ones, make it a guide, which we release once we have attached to
-    // those. Otherwise all leaves would stay with the few seeds.
+    // If this member is not one of our preferred core members, make it a guide: we detach from it once we have attached
+    // to the preferred ones. Otherwise all leaves would stay with the few seeds.
     link.isGuide = !this.#search.prefers(link.address, LINKS);
     this.#search.begin(nowMs);
   }

@@ -113,8 +113,8 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // This may answer a heartbeat from before makeEager(), while the heartbeat with the eager flag was lost. Send
-    // another at once, or the core member would not send us broadcasts until the next regular heartbeat.
+    // This pulse may answer a heartbeat from before makeEager(), and the heartbeat with the eager flag may be lost. So
+    // send another heartbeat at once. Otherwise we might get no broadcasts until the next regular one.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

@@ -49,7 +49,7 @@ export class Search {
   /** The core members in our order of preference, which is derived from our name. */
   #places: readonly Address[] = [];
   readonly #trials = new Map<string, Trial>();
-  /** The core members that have not answered. Each is skipped, or asked after all others, until the time given here. */
+  /** The core members that have not answered, each with the time until which it is skipped or asked last. */
   readonly #silent = new Map<string, number>();
   /** Who is still to be asked, best first. */
   #left: Address[] = [];
@@ -144,7 +144,10 @@ export class Search {
     return count;
   }
 
-  /** Packets may be lost, so the chosen core members are asked again, as are others that have responded. */
+  /**
+   * Asks the first `wanted` core members that have sent a cookie to accept us. A member that was already asked is asked
+   * again, because packets may be lost.
+   */
   #choose(wanted: number): void {
     let left = wanted;
     for (const trial of this.#trials.values()) {

@@ -46,8 +46,8 @@ export function indexOfName(name: string): number {
 }
 
 /**
- * Like indexOfName(), but takes the name's interned id. That avoids creating a string for each of a million dead
- * declarations.
+ * Like indexOfName(), but takes the name's interned id. A test can have a million dead declarations, and this avoids
+ * creating a string for each.
  */
 export function indexOfInterned(names: Interner, id: number): number {
   const start = stringOffset(names, id);

@@ -7,7 +7,7 @@ export class KilledNodes {
   readonly #down = new Set<number>();
   /** Number of killed nodes since reset(), even if they have restarted. */
   killed = 0;
-  /** Number of dead declarations that live nodes should report about them. */
+  /** Number of dead declarations that live nodes should report about the killed nodes. */
   expected = 0;
 
   constructor(nodes: number, prng: Prng) {

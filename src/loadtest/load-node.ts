@@ -23,7 +23,10 @@ export interface LoadNode extends NodeView {
   held: { readonly from: Address; readonly bytes: Uint8Array }[];
   /** When the engine has to be called, ms of this thread's clock. */
   dueMs: number;
-  /** The time at which each wheel of the scheduler will next check the node. It may be earlier than `dueMs`. */
+  /**
+   * When the node is next checked by the Scheduler's timer wheel for urgent work, and by the one for periodic work.
+   * These times may be earlier than `dueMs`.
+   */
   urgentMs: number;
   periodicMs: number;
   /** True when the engine led its slice at the end of its last turn. */

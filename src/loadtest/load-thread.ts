@@ -71,8 +71,8 @@ export class LoadThread {
   #dropsBefore = 0;
   #sentBefore = 0;
   /**
-   * `#received` counts the packets that the sockets have delivered to #receive(). `#receivedBefore` is the number of
-   * received packets at the last call of #fireTimers().
+   * `#received` counts the packets that the sockets have delivered to #receive(). `#receivedBefore` is the packet count
+   * at the last call of #fireTimers(), which uses the increase to judge whether the sockets are drained.
    */
   #received = 0;
   #receivedBefore = 0;
@@ -183,8 +183,9 @@ export class LoadThread {
       layers: [{ kind: broadcast }, ...(meta ? [{ kind: zoneLayer }] : [])],
       ...(meta && { meta }),
       sharesProcess: true,
-      // Give all nodes the same key for hashing. Otherwise they would agree on one only after some exchanges. Until
-      // then they would overwrite each other's cached hashes, because they share one store of names.
+      // Give all nodes the same hash key from the start; otherwise they would agree on one only after some exchanges.
+      // The nodes of a thread share one store of names, which caches hashes for a single key, so nodes with different
+      // keys would keep overwriting that cache.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
       heartbeats: this.#heartbeats.keeper(index),
       keyring: this.#keyring,
@@ -337,7 +338,7 @@ export class LoadThread {
       view: viewSizes(up),
       ...counts,
       declarations: isFull ? counts.declarations : undefined,
-      // Read from the sockets, because asking thousands of nodes takes long.
+      // Take the packet counts from the sockets, because summing the counters of thousands of nodes takes long.
       packetsSent: this.#sockets.packetsSent - this.#sentBefore,
       kernelDrops: this.#sockets.kernelDrops - this.#dropsBefore,
       sendDrops: this.#sockets.sendDrops,

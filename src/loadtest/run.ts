@@ -73,9 +73,9 @@ const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
 /**
- * The rehearsal (see #rehearse()) kills spare nodes in REHEARSAL_KILLS rounds. Each round kills one spare per
- * NODES_PER_SPARE regular nodes. A smaller cluster gets no spares, because dead spares would make it harder to reach
- * the majority that confirms the next death.
+ * The rehearsal (see #rehearse()) kills extra nodes, the spares, in REHEARSAL_KILLS rounds. Each round kills one spare
+ * per NODES_PER_SPARE regular nodes. A cluster with fewer nodes than that gets no spares, because there the dead spares
+ * would make it harder to reach the majority that confirms the next death.
  */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
@@ -303,7 +303,8 @@ class LoadFleet implements Stage {
     if (scenario.rehearse) await scenario.rehearse(this);
     else for (let i = 0; i < REHEARSAL_KILLS; i++) await this.#killSpares(this.nodes + i * this.#spares);
     await this.#untilOnTime();
-    // Gossip from the rehearsal continues for some seconds, and members become idle five periods after that.
+    // Wait until the cluster is idle again. The rehearsal's gossip continues for some seconds, and members become idle
+    // five periods after it ends.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
     this.#killedNodes.reset();

@@ -60,7 +60,10 @@ export class Scheduler {
     this.#plan(node, node.isLeader ? nowMs : nowMs + SETTLE_MS);
   }
 
-  /** Lets a node act on its journal, and read the packets that came during its pause. */
+  /**
+   * Lets a node catch up: its engine handles the updates that the socket has merged on the fast path (listed in the
+   * table's journal), and the packets that came while the node was paused.
+   */
   deliver(node: LoadNode): void {
     if (!node.hasUpdates && node.pausedUntilMs === 0) return;
     this.#collect(node);
@@ -73,7 +76,8 @@ export class Scheduler {
    */
   schedule(node: LoadNode): void {
     const { dueMs, engine } = node;
-    // A node that has just become a leader may still be waiting in the wheel of periodic work, so schedule it afresh.
+    // A node that has just become a leader may still have an entry in the wheel of periodic work. Forget that entry's
+    // time, so that the node is scheduled afresh as a leader.
     if (engine.isLeader && !node.isLeader) node.periodicMs = NEVER_MS;
     node.isLeader = engine.isLeader;
     if (dueMs > engine.urgentUntilMs) this.#plan(node, dueMs);

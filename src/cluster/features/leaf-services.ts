@@ -11,14 +11,14 @@ export const LEAF_SERVICES_MAX = 16;
 /** Maximum number of services of all leaves together. It leaves room for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /**
- * The service names that a leaf may use. Other names can be announced only through hearsay's agent, which allows them
- * for programs written for Consul.
+ * The service names that a leaf may use. Only hearsay's agent may announce a name that does not match, because programs
+ * written for Consul use such names.
  */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 
 /**
- * The services of the leaves that are attached to this member. It announces them, and withdraws them when the
- * leaf has gone.
+ * The services of the leaves that are attached to this member. This member announces each leaf's services, and
+ * withdraws them when that leaf has gone.
  */
 export class LeafServices {
   /** The registrations, keyed by the leaf's session and then by the service's key. */
@@ -40,7 +40,8 @@ export class LeafServices {
     const own = this.#of(session);
     const announcement = { ...service, id: name, host: service.host ?? host };
     const key = keyOf(announcement);
-    // A draining instance is first announced as critical, so that nobody calls it before it is drained.
+    // A draining instance is first announced as critical. With a better status, callers could pick it in the moment
+    // between the announcement and the drain.
     const said = status === 'draining' ? 'critical' : status;
     const known = own.get(key);
     if (known) (await known).replace(announcement);
@@ -50,8 +51,8 @@ export class LeafServices {
         throw refused(
           `the core member announces ${ALL_LEAVES_SERVICES_MAX} services of leaves already; use more members`,
         );
-      // Close any registration left from the leaf's previous session: the leaf may have attached again before we hear
-      // that this session has ended.
+      // A leaf may attach again before we hear that its previous session has ended. The service is then still
+      // registered under that previous session, so close the old registration first.
       void registry.own.find((other) => other.key === key)?.close();
       own.set(key, registry.announce(announcement, said));
     }

@@ -16,7 +16,8 @@ interface WaitingMessage {
 }
 
 /**
- * Turns the messages that arrive on links into events. The links' flow-control windows limit how much can wait here.
+ * Turns the messages that arrive on links into events. The queue needs no limit of its own, because each link's
+ * flow-control window limits how many of its messages can wait here.
  */
 export class Mailbox {
   readonly #clock: Clock;

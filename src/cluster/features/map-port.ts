@@ -11,7 +11,8 @@ export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn
   return new MapDriver({
     node,
     seed: Math.floor(Math.random() * 2 ** 32),
-    // Use the backend 'auto' even if the engine is native: a bundle may have the addon only beside the worker file.
+    // If the engine is native, ask for 'auto' rather than 'native', so that this thread can fall back to JS. In a
+    // bundled application, only the worker thread may be able to find the addon.
     kernel: chooseBackend(bridge().hello.backend.name === 'js' ? 'js' : 'auto').mapRecords,
     clock,
     members: () => bridge().members(),

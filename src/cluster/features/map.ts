@@ -141,7 +141,10 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#map.setJson(key, value, options);
   }
 
-  /** Deletes a key, also an earlier value that has not arrived here yet. Returns false when this replica had none. */
+  /**
+   * Deletes a key. This also deletes an earlier write to the key that has not reached this node yet. Returns false when
+   * this replica had no value for the key.
+   */
   delete(key: string): boolean {
     return this.#map.delete(key);
   }
@@ -215,8 +218,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Changes as an async iterator, with those of this node. Ends when the map is closed, the cluster stops or
-   * `signal` aborts.
+   * Returns the map's changes as an async iterator, including the changes that this node makes. It ends when the map is
+   * closed, the cluster stops or `signal` aborts.
    */
   subscribe(options: SubscribeOptions = {}): EventBuffer<MapChange> {
     const forms = { prefix: AS_IS, signal: AS_IS, capacity: NUMBER };
@@ -247,8 +250,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Compares with a member now and resolves with the result. Rejects with ERR_MEMBER_UNKNOWN when no member
-   * of this name shares the map, and with ERR_TIMEOUT.
+   * Compares this replica with a member's replica now, and resolves with the result. Rejects with ERR_MEMBER_UNKNOWN
+   * when no member of this name shares the map, and with ERR_TIMEOUT.
    */
   async exchange(member: string): Promise<ExchangeReport> {
     const unknown = (): HearsayError =>
@@ -256,8 +259,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
         'ERR_MEMBER_UNKNOWN',
         `member: expected one that shares map ${JSON.stringify(this.name)} (${this.#map.peers.join(', ') || 'none yet'}), got ${JSON.stringify(member)}`,
       );
-    // The member may be missing from `peers` although it shares the map: if it has just opened the map, it answers
-    // before its announcement arrives.
+    // `peers` lists the members that are known to share the map. A member that has just opened the map can already
+    // answer, but is not listed until its announcement arrives. So also try a member that may share it.
     const isPeer = this.#map.peers.includes(member);
     if (!isPeer && !this.#map.mayShare(member)) throw unknown();
     const report = new Promise<ExchangeReport>((resolve, reject) => {
@@ -378,8 +381,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   async #read(file: string): Promise<RestoredSnapshot> {
     let bytes: Uint8Array;
     try {
-      // The first bytes suffice to refuse a file that is not a snapshot, however large it is. For a pipe they are
-      // empty.
+      // Read only the first bytes at first, so that a large file that is not a snapshot is refused without being
+      // loaded. For a pipe, `start` is empty, and this check is skipped.
       const start = await readStart(file, MAGIC_BYTES_MAX);
       const isForeign = start.length > 0 && !bytesEqual(start.subarray(0, MAGIC.length), MAGIC);
       bytes = isForeign ? start : await readFile(file);

@@ -62,7 +62,8 @@ export class ClusterMaps {
     }
     const map = this.#maps.get(name) as ClusterMap;
     await map.synced();
-    // A concurrent call of a leaf has already found that nobody shares the map, and has closed it.
+    // The map was closed or replaced during the wait, for example by a concurrent lend() that found that no other
+    // member shares it.
     if (this.#maps.get(name) !== map) return undefined;
     if (!this.#lent.has(name) || map.peers.length > 0) return map;
     this.#lent.delete(name);

@@ -24,7 +24,7 @@ export interface MemberCallsPort {
   warn(fields: object, message: string): void;
 }
 
-/** The links of a Cluster to other members. A member that has none creates nothing for them. */
+/** The links of a Cluster to other members. Their state is created lazily, so a Cluster without links pays nothing. */
 export class MemberCalls {
   readonly #port: MemberCallsPort;
   #calls: Calls | undefined;
@@ -78,8 +78,8 @@ export class MemberCalls {
   }
 
   /**
-   * Sends a reliable message over the link. If the message is too long or the link does not accept it, `otherwise` is
-   * called to send it on a stream of its own.
+   * Sends a reliable message over the link to a member. If the message is too long or the link does not accept it,
+   * `otherwise` is called to send the message on a stream of its own.
    */
   async send(
     to: string,

@@ -76,8 +76,8 @@ export async function distancesTo(
 }
 
 /**
- * Estimated round trip between two members, ms. For the distance from a member of our zone to another zone, it uses our
- * own distance to that zone.
+ * Estimated round trip between two members, ms. If one is in our zone and the other is not, and their coordinates give
+ * no estimate, the result is our own round trip to the other zone.
  */
 export async function roundTripOf(cluster: ClusterNode, a: string, b: string): Promise<number | undefined> {
   const near = await callLayer(cluster, 'coordinates', 'rtt', { a, b });

@@ -17,8 +17,8 @@ export interface OperatorPort {
 
 export interface OperatorShards {
   /**
-   * Returns the number of shards that will move. If a set of shards has no other host, it refuses the drain and returns
-   * the name of that set.
+   * Starts draining this node's shards, and returns how many will move. If this node is the only host of a set of
+   * shards, the drain is refused and the result is the name of that set.
    */
   startDrain(): number | string;
 }

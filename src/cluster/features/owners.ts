@@ -11,8 +11,8 @@ export interface OwnersOptions {
   /** Only members with these tags: `{ role: 'cache' }`. Default: all. */
   readonly tag?: Tags | undefined;
   /**
-   * Only members that offer an instance of this service, so not those that drain. The first is the member of
-   * the instance that `upstream(service).pick({ key })` chooses.
+   * Only members that offer an instance of this service; draining instances do not count. The first owner is the member
+   * that runs the instance that `upstream(service).pick({ key })` chooses.
    */
   readonly service?: string | undefined;
   /** Number of members that are responsible for the key. Default 1. */

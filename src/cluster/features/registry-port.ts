@@ -17,17 +17,17 @@ import type { Requests } from './requests.ts';
 export const SERVICES_MAP = 'hearsay.services';
 /**
  * The options of the registry's map. Its records are small, and changes must reach everybody within a second. When many
- * members fail at once, the registry keeps using their records for a while, so `ownerTtlMs` must be longer than that
- * period.
+ * members fail at once, the registry keeps using those members' records for a while. `ownerTtlMs` must be longer than
+ * that period, or the map would remove the records while they are in use.
  */
 const OPTIONS: MapOptions = {
   gossipIntervalMs: 100,
-  // A member that misses the update that an instance is draining continues to call that instance until the next
-  // anti-entropy exchange.
+  // The interval is short because it bounds the harm of a lost update: a member that has not heard that an instance is
+  // draining keeps calling it until the next anti-entropy exchange.
   antiEntropyIntervalMs: 5000,
   ownerTtlMs: 120_000,
-  // The limits keep a member that lists millions of services from filling the memory of others. Closed instances still
-  // count for some minutes.
+  // The limits keep a member that lists millions of services from filling the memory of others. `ownRecords` is above
+  // INSTANCES_MAX because a closed instance still counts as a record for some minutes.
   limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
 };
 
@@ -47,7 +47,7 @@ export function openRegistry(
   options: RegistryOptions | undefined,
 ): Registry {
   const warnOnce: RegistryPort['warn'] = (code, fields, message) => {
-    // Without a profile this is a simulation, which has no operator to warn.
+    // `profile` is undefined only in a simulation, which has no operator to warn.
     if (profile !== undefined) warn(logger, code, { cluster: cluster.name, ...fields }, message);
   };
   const port: RegistryPort = {

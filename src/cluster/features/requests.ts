@@ -77,7 +77,7 @@ export class Requests {
   explainer: ((instance: string) => string) | undefined;
   /** Saves the keys after another member has changed them. */
   keySaver: (() => Promise<void>) | undefined;
-  /** Answers the JSON of an operator's request. undefined: it does not know the request. */
+  /** Answers an operator's request, given as parsed JSON. Resolves with undefined for an unknown request. */
   operator: ((request: unknown) => Promise<unknown>) | undefined;
   /** Number of requests that the handler has not answered yet. */
   #open = 0;
@@ -161,7 +161,7 @@ export class Requests {
     throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
   }
 
-  /** Sends a ClusterAdmin request to members. undefined is the answer of a member that does not know it. */
+  /** Sends a ClusterAdmin request to members. A member that does not know this kind of request answers undefined. */
   async askOperator(to: readonly string[], body: object, timeoutMs: number): Promise<Map<string, unknown>> {
     const request = { to, requestKind: REQUEST_KIND.operator, data: bytesOf(JSON.stringify(body)), timeoutMs };
     const { answers } = await callLayer(this.#layers, 'messages', 'ask', request);
@@ -217,8 +217,8 @@ export class Requests {
     this.#open++;
     try {
       const result = handler({ from, data: frame.data });
-      // If the result is already bytes, copy it without awaiting it. During an await, the handler could run for the
-      // next request and overwrite its buffer.
+      // If the result is already bytes, do not await it, so that it is copied at once. During an await, the handler
+      // could run for the next request and overwrite the buffer that it has returned.
       const given = isUint8Array(result) ? result : await result;
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);

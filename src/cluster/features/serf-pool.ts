@@ -5,12 +5,15 @@ import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
 /**
- * The fanout of intents. Our own intent goes to NOTIFIED_MAX agents per round, and another member's intent is relayed
- * to RELAYED agents. Those agents gossip it further.
+ * How many Serf agents we send a join or leave intent to: NOTIFIED_MAX per round for our own intent, and RELAYED for
+ * another member's. Those agents gossip it further.
  */
 const NOTIFIED_MAX = 32;
 const RELAYED = 3;
-/** Maximum number of intents per second that the network can make us send. Push/pull repairs what is left out. */
+/**
+ * Maximum number of intents per second that we send in reaction to received messages. Intents above the limit are not
+ * sent; a later push/pull makes up for them.
+ */
 const REACTIONS_MAX = 64;
 /** Serf's gossip interval on a LAN, ms. */
 const ROUND_MS = 200;
@@ -141,8 +144,9 @@ export class SerfPool {
     const states = this.#states;
     for (const pauseMs of ASK_PAUSES_MS) {
       const [agent] = this.#sample(1);
-      // Require both `#isListed` and `isSeen`. Serf's state has only names, so its entry may be that of an earlier
-      // process with our name. memberlist's list also has the address, which tells the two apart.
+      // We count as admitted only when both of the agent's lists contain us: Serf's (`#isListed`) and memberlist's
+      // (`isSeen`). Serf's list has only names, so its entry may be that of an earlier process with our name.
+      // memberlist's list also has the address, which tells the two processes apart.
       if (agent === undefined || this.#isStopped || (this.#isListed && engine.isSeen)) return false;
       turn((nowMs) => engine.exchange(nowMs, agent));
       await this.#pause(pauseMs);
@@ -157,7 +161,8 @@ export class SerfPool {
     const { name, time, isLeave } = intent;
     this.#time = Math.max(this.#time, time + 1);
     if (name === this.#name) {
-      // The intent is about an earlier process of this name, or somebody has forced this process to leave.
+      // An intent about us that is newer than our join is either about an earlier process with our name, or a
+      // force-leave. Override it with a new join intent.
       if (time > this.#joinTime) this.#announce();
       return false;
     }

@@ -38,7 +38,7 @@ export interface ShardCallOptions {
   readonly timeoutMs?: number | undefined;
   /** Stops waiting: with ERR_ABORTED if the call did not run, and otherwise with ERR_OUTCOME_UNKNOWN. */
   readonly signal?: AbortSignal | undefined;
-  /** Metadata for `answer` and the owner's interceptors. A host that has just joined may get none. */
+  /** Metadata for `answer` and the owner's interceptors. The headers may be left out if the owner has just joined. */
   readonly headers?: CallHeaders | undefined;
 }
 
@@ -139,7 +139,7 @@ export class Shards extends Owned {
     return ask(this.group, key, data, options) as Promise<Uint8Array>;
   }
 
-  /** The id of a key's shard. It uses the `count` of the hosts once one is known. */
+  /** The id of a key's shard. It is computed with the hosts' shard `count`, or with our own until a host is known. */
   shardOf(key: string): number {
     return shardOfKey(keyArgument(key), this.group.context.hosts.view.count ?? this.#count);
   }
@@ -153,7 +153,7 @@ export class Singleton extends Owned {
   }
 }
 
-/** Not an async function, which would cost two more promises per call. */
+/** Implements Shards.ask() and Singleton.ask(). It is not async, because that would cost two more promises per call. */
 function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<unknown> {
   try {
     const settings = options === undefined ? DEFAULT_SETTINGS : settingsArgument(options);
@@ -178,7 +178,7 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
   }
 }
 
-/** Options that cannot change are checked and encoded once. */
+/** Checks and encodes the options of a call. For a frozen options object, the result is cached. */
 function settingsArgument(options: unknown): CallSettings {
   const known = frozenSettings.get(options as object);
   if (known) return known;

@@ -98,7 +98,8 @@ export function oldestOf(all: readonly Member[], options: OldestOptions): Member
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
   const { living, oldest } = censusOf(all);
-  // Tag values are strings: undefined selects members without the tag, and any other type matches no member.
+  // Build the cache key. A wanted tag value that is not a string has only two possible effects, so it becomes a
+  // boolean: undefined (true) selects members without the tag, and any other type (false) matches no member.
   const wanted = wantedTags(tag).map(([name, value]) => [
     name,
     typeof value === 'string' ? value : value === undefined,
@@ -144,7 +145,8 @@ export function keepZone(tags: Tags, self: Member): Tags {
 }
 
 /**
- * Combines the list of members with what the layer `zones` answers. A member without a zone does not run that layer.
+ * Describes each zone by combining the member list with the link status from the layer `zones`. If this node has no
+ * zone, it does not run that layer, and only the member list is used.
  */
 export async function zonesOf(
   all: readonly Member[],

@@ -19,8 +19,8 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 /**
- * True when the value has the used parts of an AbortSignal. Not `instanceof`, because test runners and
- * polyfills have their own class.
+ * True when the value has those parts of an AbortSignal that we use. `instanceof` would not do, because test runners
+ * and polyfills have their own AbortSignal class.
  */
 export function isAbortSignal(value: unknown): value is AbortSignal {
   return (
@@ -68,7 +68,7 @@ export function seedProblems(seeds: unknown, isAllowed = (_seed: string) => fals
   });
 }
 
-/** The problem of a message's text or bytes; undefined when there is none. */
+/** Checks that a message's data is a string or bytes. Returns the error text, or undefined when it is valid. */
 export function dataProblem(field: string, data: unknown): string | undefined {
   if (typeof data === 'string' || isUint8Array(data)) return undefined;
   const advice = isRecord(data) || Array.isArray(data) ? '; use JSON.stringify for objects' : '';
@@ -85,7 +85,7 @@ export function parseTags(tags: unknown): Uint8Array | string {
     .join('; ');
 }
 
-/** The bytes of an encryption key, or the problem. The text never contains the key. */
+/** Returns the bytes of an encryption key, or an error text if the key is invalid. That text never contains the key. */
 export function parseKey(key: unknown): Uint8Array | string {
   if (isUint8Array(key))
     return isKeyLength(key) ? new Uint8Array(key) : `expected ${KEY_FORMS}, got ${key.length} bytes`;

@@ -1,7 +1,7 @@
 import { isUint8Array } from 'node:util/types';
 import { describeText } from '../../util/printable.ts';
 
-/** Writes a value for a message: on one line, short, and without throwing. */
+/** Formats any value for an error message. The result is short and on one line. Never throws. */
 export function describe(value: unknown): string {
   if (typeof value === 'string') return describeText(value);
   if (typeof value === 'function') return 'a function';

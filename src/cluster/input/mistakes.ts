@@ -10,7 +10,10 @@ export type EventNames<Events> = Readonly<Record<keyof Events, true>>;
 
 const BUILT_IN = ['newListener', 'removeListener', 'error'];
 
-/** Warns of a listener for an event that is never emitted. It cannot throw: a program may emit its own events. */
+/**
+ * Warns when a listener is added for an event that hearsay never emits. This is only a warning, because a program may
+ * emit events of its own.
+ */
 export function checkEventNames(owner: string, emitter: object, names: Readonly<Record<string, true>>): void {
   (emitter as EventEmitter).on('newListener', (name: unknown) => {
     if (typeof name !== 'string' || Object.hasOwn(names, name) || BUILT_IN.includes(name)) return;

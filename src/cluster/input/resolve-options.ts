@@ -386,7 +386,8 @@ class OptionReader {
    * names.
    */
   #askTheEngine(settings: RuntimeSettings): void {
-    // Substitute valid values for the fields that were checked above or that the engine should not check here.
+    // Replace some fields with values that are known to be valid, so that the engine reports no problem about them.
+    // They were checked above, or are not for the engine to check here.
     const sound = {
       ...settings,
       name: 'sound',

@@ -8,7 +8,9 @@ export const DEFAULT_PORT = 7946;
 /** The ports that the nodes of one machine use when they have no `bind`. */
 export const LOCAL_PORTS: readonly number[] = Array.from({ length: 16 }, (_, i) => DEFAULT_PORT + i);
 
-/** The host of a `bind` that names only a port: all addresses, of the family that the node needs. */
+/**
+ * Stands for the host when `bind` names only a port. It means all IPv4 addresses, and IPv6 too if the node needs it.
+ */
 export const ANY_HOST = '';
 
 /** A host and a port, before the name is resolved. */

@@ -27,8 +27,8 @@ import { LeafRegistry } from './registry.ts';
 import { encodeMixed, parseMixed, piecesOf } from './request.ts';
 
 /**
- * How long start() waits for a core member, ms. It waits longer when another leaf has the same name, because that leaf
- * may be gone soon.
+ * How long start() waits for a core member, ms. START_NAMED_MS applies instead when another leaf holds our name,
+ * because that leaf may be gone soon.
  */
 const START_MS = 5000;
 const START_NAMED_MS = 9000;

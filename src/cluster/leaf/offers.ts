@@ -119,7 +119,8 @@ export class LeafRegistration implements AsyncDisposable {
       await this.#ask(core, this.#isClosed ? { do: 'withdraw', service } : { do: 'offer', service, status, reason });
       known.sentVersion = version;
     } catch (error) {
-      // After a timeout the request is repeated, if that member is still one of our core members.
+      // Any error but a timeout is a refusal, which is final for this version. After a timeout, `sentVersion` stays
+      // behind, so the request is repeated as long as that member is one of our core members.
       if ((error as HearsayError).code !== 'ERR_TIMEOUT') {
         known.sentVersion = version;
         this.#problem = error;

@@ -15,13 +15,13 @@ export interface LeafOptions<S extends Seeds = readonly string[]> {
   /** `Cluster.start()` needs it, `Leaf.start()` does not. */
   readonly role?: 'leaf' | undefined;
   /**
-   * Some core members, or leaves with a `port`, "host:port" each. The default port is 7946. Prefixes and a function
-   * work as for a member.
+   * Addresses ("host:port") of some core members, or of leaves that have set the option `port`. The default port is
+   * 7946. Prefixes such as `dns+`, and a function, work as in a member's `seeds`.
    */
   readonly seeds: S;
   /** UDP port, so that other leaves can have this one as a seed. Default 0: any free one. */
   readonly port?: number | undefined;
-  /** Name of this leaf, unique in the cluster. Others send to it. Default: `leaf-` and random letters. */
+  /** Name of this leaf, unique in the cluster. Others send to this name. Default: `leaf-` and random letters. */
   readonly name?: string | undefined;
   /** The same keys as the core members have. Default none. */
   readonly keys?: readonly (Uint8Array | string)[] | undefined;

@@ -44,8 +44,8 @@ export class MemberReader {
   }
 
   /**
-   * True when the cluster uses a larger memory now. members() then returns old data until replace() is
-   * called.
+   * True when the member table has grown and moved to new shared memory. members() then returns old data until
+   * replace() is called with the new handle.
    */
   get isStale(): boolean {
     return this.#reader.isStale;

@@ -9,15 +9,15 @@ import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/con
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
 /**
- * The first byte of a byte order mark. Buffer keeps such a mark and textOf() removes it, so a name that starts with
- * this byte is decoded by textOf() to give the same string as elsewhere.
+ * The first byte of a byte order mark. Buffer's decoding keeps such a mark, but textOf(), which decodes names
+ * elsewhere, removes it. So a name that starts with this byte is decoded with textOf() here too.
  */
 const BOM_BYTE = 0xef;
 
 /** The most recently decoded version bytes. Most members of a cluster have the same ones, so they share one array. */
 let lastVersions = { low: 0, high: -1, list: [] as readonly number[] };
 
-/** A view of the bytes of copied rows. Buffer makes a string several times faster than TextDecoder. */
+/** Returns a Buffer view of copied rows. A Buffer decodes strings several times faster than TextDecoder. */
 export function bytesOfCopies(words: Int32Array): Buffer {
   return Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 }

@@ -13,7 +13,9 @@ export class MemberSnapshot {
     this.#selfName = selfName;
   }
 
-  /** What members() returns for its options. With `all` it is the same array for the same `infos`. */
+  /**
+   * Converts `infos` to the result of members(options). With `all`, the same `infos` array gives the same result array.
+   */
   of(infos: readonly MemberInfo[], options: { readonly all?: boolean | undefined }): readonly Member[] {
     const { all } = readOptions('members()', options, { all: BOOLEAN });
     if (infos !== this.#infos) this.#convert(infos);

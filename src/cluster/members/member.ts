@@ -27,9 +27,9 @@ export interface Member {
   /** A `suspect` member still counts as live. `dead`: it has failed. `left`: it has left gracefully. */
   readonly status: MemberStatus;
   /**
-   * How a `dead` member has failed; absent with any other status. `crashed`: its process has ended, because
-   * its system has closed its connections or a new process has taken its place. `silent`: it does not answer, and may
-   * be paused or cut off.
+   * How a `dead` member has failed; absent with any other status. `crashed`: its process is known to have ended,
+   * because its operating system has closed its connections or a new process has taken its place. `silent`: it does not
+   * answer, and may be paused or cut off.
    */
   readonly failure?: 'crashed' | 'silent';
   /** The member's incarnation number. Only the member itself increments it. */
@@ -47,8 +47,8 @@ export interface Member {
    */
   readonly tags: Tags;
   /**
-   * Its process answers probes, but its application thread is blocked (a busy event loop). The member is not suspected,
-   * because its process is running. Only hearsay members can report it; false for others.
+   * True when the member answers probes but its application thread is blocked (a busy event loop). The member is not
+   * suspected, because its process is running. Only hearsay members can report this; false for others.
    */
   readonly stalled: boolean;
   /** True for a hearsay node. It understands more than the messages of memberlist. */
@@ -88,7 +88,10 @@ function withTags(this: Member): object {
   return { ...this };
 }
 
-/** Makes console.log() show the tags, not "[Getter]". Unlike a value, a getter needs no memory per member. */
+/**
+ * The `inspect.custom` property, which makes console.log() show the tags instead of "[Getter]". It is itself defined as
+ * a getter, because a value property would take memory in each member.
+ */
 const INSPECT: PropertyDescriptor = { get: () => withTags };
 
 /** Converts a row of the engine to a public Member. A MemberRow is converted only once. */

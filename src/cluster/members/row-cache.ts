@@ -5,7 +5,7 @@ import { bytesOfCopies, MemberRow } from './member-row.ts';
 
 /** The overhead of one array of copies, in words. */
 const ARRAY_WORDS = 128;
-/** The limit for the memory that rows retain: `times` times their own size, plus `words` words. */
+/** Rows are compacted when the arrays that they keep alive exceed `times` x the rows' own size + `words`, in words. */
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
@@ -35,8 +35,9 @@ export class RowCache {
   }
 
   /**
-   * Stores the rows that `words` holds copies of. If the copies stand for events, it also appends those events to
-   * `events`. An event's copy can be older than a row that was already read from the table, and is then not stored.
+   * Stores the rows in `words`, which is a sequence of row copies (ROW_COPY). If the copies stand for member events,
+   * those events are also appended to `events`. An event's copy is not stored if a newer version of the row was already
+   * read from the table.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
     this.#takeRows(words, bytesOfCopies(words), events);

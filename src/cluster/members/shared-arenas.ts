@@ -9,7 +9,7 @@ export interface SharedArenas {
   /** Offsets of the sections in the arena of the table. */
   readonly rowsOffset: number;
   readonly orderOffset: number;
-  /** Value of HEADER.home in the table when this object was made. */
+  /** The table's HEADER.arenaEpoch when this object was made. Once the table shows another, these arenas are stale. */
   readonly home: number;
 }
 

@@ -10,7 +10,8 @@ import { RowCache } from './row-cache.ts';
 import { arenasOf, type SharedArenas } from './shared-arenas.ts';
 
 /**
- * After this many attempts a reader uses its previous snapshot. Most attempts only read the sequence word.
+ * After this many attempts at a consistent read, a reader uses its previous snapshot. Most attempts are cheap: they
+ * only read the table's sequence lock and find that the engine is writing.
  */
 const ATTEMPTS_MAX = 100_000;
 /**
@@ -37,7 +38,7 @@ export class SharedTableReader {
   #arenas!: SharedArenas;
   #copier!: RowCopier;
   readonly #cache: RowCache;
-  /** Set for an engine on this thread, whose current arenas can be read without a notification. */
+  /** The engine's kernels, if it runs on this thread. The reader then finds grown arenas without being notified. */
   #kernels: EngineKernels | undefined;
   #members: readonly MemberInfo[] = [];
   #changeCount: number | undefined;
@@ -88,7 +89,8 @@ export class SharedTableReader {
       slotOf: memberTableSections(this.#arenas.table).slotOfOffset / 4,
     };
     const bytes = bytesOf(name);
-    // Skip the index for a name that was not valid UTF-8, because the table holds different bytes for it.
+    // U+FFFD in a name may stand for bytes that were not valid UTF-8. Encoding the name would not restore those bytes,
+    // so a lookup in the index would miss. Skip this loop for such a name.
     for (let attempt = name.includes('\ufffd') ? ATTEMPTS_MAX : 0; attempt < ATTEMPTS_MAX; attempt++) {
       const before = Atomics.load(table, SEQ);
       if (before & 1) continue;
@@ -106,7 +108,7 @@ export class SharedTableReader {
       this.replace(arenasOf(kernels));
   }
 
-  /** Returns false when the engine was writing all the time. */
+  /** Updates the snapshot. Returns false when it gives up because the engine's writes disturbed every attempt. */
   #update(): boolean {
     const { table } = this.#copier;
     for (let attempt = 0, wasted = 0; attempt < ATTEMPTS_MAX && wasted < WASTED_ROWS_MAX; attempt++) {

@@ -21,8 +21,9 @@ const SHARED_MEMBERS = 1024;
 const INLINE_MEMBERS = 64;
 
 /**
- * Makes the kernels for one engine. When other threads read them, all are its own and in shared memory.
- * Otherwise the engine gets its own table and queue, and shares the rest with the thread.
+ * Makes the kernels for one engine. With `shared`, other threads read the members, so the engine gets a full set of its
+ * own that uses shared memory. Otherwise it gets its own table and queue, and shares the other kernels with the engines
+ * of this thread.
  */
 export function acquireKernels(
   settings: RuntimeSettings,

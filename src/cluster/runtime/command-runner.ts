@@ -25,7 +25,7 @@ import { REFUSED, type SerfPool } from '../features/serf-pool.ts';
 import { invalidValue } from '../input/describe.ts';
 import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts';
 
-/** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
+/** Fallback timeout of a ping, in case the engine never reports a result. Normally probeTimeoutMs ends it earlier. */
 const PING_TIMEOUT_MS = 5000;
 /**
  * Maximum number of name conflicts that are checked at a time. Anybody can cause a conflict report, and dropping one is
@@ -319,8 +319,8 @@ export class CommandRunner {
   }
 
   /**
-   * Runs a step that the engine answers with a 'done' event. Without such an event before the timeout (0 =
-   * none) the result is a failure.
+   * Calls `start`, and waits for the engine's 'done' event for the request id that it returns. If that event does not
+   * come within the timeout (0 = none), the result is a failure.
    */
   #run(start: (engine: GossipEngine, nowMs: number) => number, timeoutMs = 0): Promise<Outcome> {
     if (this.#isClosed) return Promise.resolve(STOPPED);

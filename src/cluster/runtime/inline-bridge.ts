@@ -53,7 +53,7 @@ export async function startInline(
 ): Promise<Bridge> {
   // The signal may have aborted while this module was being loaded.
   signal?.throwIfAborted();
-  // The cast is safe: a runtime on this thread reports plain events, never runs of changes.
+  // The cast is safe: a runtime on this thread reports only GossipEvents, never the packed `Changes` of change-log.ts.
   const runtime = new NodeRuntime(settings, hooks, false, sink as RuntimeSink<RuntimeEvent>);
   const abort = (): void => void runtime.stop();
   signal?.addEventListener('abort', abort, { once: true });

@@ -15,7 +15,7 @@ export interface OpenTransport {
   readonly transport: Transport;
   readonly packets: 'dgram' | 'batched' | 'custom';
   readonly bound: Address;
-  /** The address from which this machine sends to the seeds, when that was needed and is known. */
+  /** Our source address on the route to the seeds; undefined if it was not looked up or could not be found. */
   readonly routed?: Uint8Array | undefined;
 }
 
@@ -62,8 +62,8 @@ async function netTransport(settings: RuntimeSettings, bind: HostPort): Promise<
     bind: { ip, port: bind.port },
     udp: settings.transport,
     native: wantsNative ? nativeUdp() : undefined,
-    // A stream may be silent as long as the whole exchange may take, because the other side may be busy with
-    // a large state.
+    // Let a stream stay idle for as long as a whole exchange may take, because the other side may be busy with a large
+    // state.
     idleTimeoutMs: streamTimeoutMs(settings),
   });
   if (settings.unref) transport.unref();

@@ -18,11 +18,14 @@ import { formatProblems } from './targets.ts';
  * in every round of gossip.
  */
 const CONFLICT_QUIET_MS = 30_000;
-/** Maximum number of names whose conflicts are reported in this time. Further ones are only counted. */
+/** Maximum number of names whose conflicts are reported within CONFLICT_QUIET_MS. Further ones are only counted. */
 const CONFLICTS_MAX = 256;
 /** Pause between two checks for rejected senders, ms. */
 const LOOK_MS = 500;
-/** The delay before a changed warning is repeated, ms. It starts at the first value, and doubles up to the second. */
+/**
+ * The delay before a warning is given again with a changed text, ms. It starts at REPEAT_MS, and doubles up to
+ * REPEAT_MAX_MS.
+ */
 const REPEAT_MS = 10_000;
 const REPEAT_MAX_MS = 3_600_000;
 
@@ -52,8 +55,8 @@ export class OperatorWarnings {
   readonly #conflicts = new Map<string, number>();
   readonly #startedMs = performance.now();
   /**
-   * True when there were other members at some time. If this node is alone later, its configuration is therefore not
-   * the cause.
+   * True once this node has seen another member. That proves that its configuration works, so being alone later is not
+   * reported as a setup problem.
    */
   #hasMet = false;
   /** True while no seed has answered, although one was asked. */
@@ -104,7 +107,7 @@ export class OperatorWarnings {
     return true;
   }
 
-  /** False when shouldReport() would learn nothing from the join of a member. */
+  /** Whether shouldReport() needs to see the 'join' event of a member. False when that event would change nothing. */
   needsJoin(isLoopback: boolean): boolean {
     return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN'));
   }

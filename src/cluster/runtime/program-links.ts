@@ -17,7 +17,8 @@ export function programLinks(
 }
 
 function threadKeys(): LinkKeys {
-  // Fall back to Node's cipher, because a bundle may have the addon only beside the worker file.
+  // Without the addon, fall back to Node's cipher. In a bundled application, this thread may not find the addon even
+  // though the worker thread does.
   const AesGcm = loadNative().addon?.['AesGcm'] as (new (key: Uint8Array) => Cipher) | undefined;
   return {
     keyring: new Keyring().useCiphers(AesGcm ? (key) => new AesGcm(key) : nodeCipher),

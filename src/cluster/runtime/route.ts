@@ -34,7 +34,7 @@ export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean, 
       const ip = to && (await sourceFor(to));
       if (ip === undefined) continue;
       if (!isLoopback(ip)) return { ip, needsV6: length === 16 };
-      // Other machines cannot use a loopback address, but the seed still decides the family.
+      // This seed is on loopback. Other machines cannot use our source address for it, so keep only its IP version.
       local = { ip: undefined, needsV6: length === 16 };
       break;
     }

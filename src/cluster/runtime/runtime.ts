@@ -286,8 +286,9 @@ export class NodeRuntime {
 
   /**
    * Collects the datagrams of a turn, so that one kernel call can handle them all. Inline engines share one codec, so
-   * an inline engine must handle its datagrams before another engine receives any. It therefore collects them only with
-   * the batched socket, which delivers its whole batch before another socket runs.
+   * each must handle its datagrams before another engine receives any. Only the batched socket guarantees that, because
+   * it delivers its whole batch before another socket runs. With any other socket, an inline engine handles each
+   * datagram at once.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);
@@ -328,8 +329,8 @@ export class NodeRuntime {
       onLinkFault: (fields, message) => this.#sink.log('warn', fields, message, 'HEARSAY_LINK_FAULT'),
       wakeAt: (dueMs) => {
         clearTimeout(this.#timer);
-        // A timer may fire a fraction of a ms too early for the rounded clock. Then the engine simply asks
-        // again.
+        // The timer may fire a fraction of a ms before the engine's clock, which is rounded to whole ms, reaches
+        // `dueMs`. That is harmless: the engine then requests another wake-up.
         const inMs = Math.min(TIMER_MS_MAX, Math.max(0, dueMs - this.#now()));
         this.#timer = setTimeout(() => this.#driver.wake(dueMs), inMs);
         if (unref) this.#timer.unref();
@@ -489,7 +490,7 @@ export class NodeRuntime {
       isTrying = false;
     };
     while (this.#now() < untilMs) {
-      // A try is not awaited, because it lasts as long as its slowest seed.
+      // Do not await the join: it lasts as long as its slowest seed, and a faster seed may list us before then.
       if (!isTrying) commands.call('join', seeds).then(end, end);
       isTrying = true;
       await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));

@@ -46,7 +46,9 @@ export async function resolveSeed(seed: string): Promise<Address[]> {
   return (await resolveHost(host, 'seeds')).map((ip) => ({ ip, port }));
 }
 
-/** The seeds, with each source replaced by what it lists now. */
+/**
+ * Returns the seeds, with each source (such as `dns+host` or `k8s=web`) replaced by the addresses that it lists now.
+ */
 export async function expandSeeds(seeds: readonly string[], lookUp: SeedLookup | undefined): Promise<SourceResult> {
   const results = await Promise.all(
     seeds.map((seed) => (lookUp && isSource(seed) ? lookUp(seed) : { seeds: [seed], problems: [] })),

@@ -1,7 +1,10 @@
 import { openSync, readSync } from 'node:fs';
 
 const text = new Uint8Array(24);
-/** The scheduler's statistics of this thread; null where there are none. Node closes it with the thread. */
+/**
+ * The file descriptor of this thread's scheduler statistics in /proc; null if they cannot be opened. Node closes the
+ * descriptor when the thread ends.
+ */
 let file: number | null | undefined;
 
 /**

@@ -37,7 +37,7 @@ const TERMINATE_MS = 1000;
 
 /** The data for a new worker. */
 export interface WorkerInput {
-  /** The purpose of the thread. The pool's threads start from the same file (scripts/worker.mjs). */
+  /** Tells the worker file to run an engine. The pool's threads start from the same file (scripts/worker.mjs). */
   readonly hearsay: 'engine';
   readonly settings: RuntimeSettings;
   readonly requireJoin: boolean;
@@ -238,7 +238,10 @@ async function terminate(worker: Worker): Promise<void> {
   clearTimeout(timer);
 }
 
-/** Returns the handler of reports. They may arrive before the bridge exists (events of the first join). */
+/**
+ * Returns the handler for the worker's reports. It is not a method of the bridge, because reports such as the events of
+ * the first join may arrive before the bridge exists.
+ */
 function reportsTo(
   sink: RuntimeSink,
   worker: Worker,

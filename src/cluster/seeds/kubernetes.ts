@@ -47,7 +47,8 @@ export async function kubernetesMembers(
   });
   return ((list as SliceList).items ?? []).flatMap(({ ports, endpoints }) => {
     const named = (start: RegExp) => ports?.find(({ name }) => start.test(name ?? ''));
-    // Use only a port with one of these names. Any other port may be the application's, even if it is the only one.
+    // Take the gossip port only from a service port with one of these names, and otherwise use the default. A port with
+    // another name may be the application's, even if it is the service's only port.
     const port = (named(/^gossip/) ?? named(/^(serf(?!-?wan)|memberlist)/))?.port ?? DEFAULT_PORT;
     const present = (endpoints ?? []).filter(({ conditions }) => conditions?.terminating !== true);
     const ips = present.flatMap(({ addresses = [] }) => addresses.flatMap((address) => parseIp(address) ?? []));

@@ -1,4 +1,5 @@
-// The library's bundles contain this folder, so Node's modules are loaded at first use, not by an import.
+// This folder loads Node's modules at first use instead of importing them. It is part of the library's bundles, so an
+// import would load them in every program.
 
 import { formatAddress, formatIp } from '../../util/address.ts';
 import { parseList } from '../../util/parse.ts';

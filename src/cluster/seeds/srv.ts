@@ -1,6 +1,6 @@
 import type { SrvRecord } from 'node:dns';
 
-/** Looks up SRV records, trying the system's search domains. Node applies those domains only to address lookups. */
+/** Looks up SRV records. It tries the system's search domains itself, because Node does so only for address lookups. */
 export async function resolveSrv(
   name: string,
   signal?: AbortSignal,

@@ -2,7 +2,10 @@ import type { Group } from './order.ts';
 
 const CELL_MAX = 24;
 const CELL_MIN = 3;
-/** A service's row may wrap only when the cells are at most this wide. Otherwise the cells are made smaller first. */
+/**
+ * A service's row of cells may wrap onto a second line only when the cells are at most this wide, px. Wider cells are
+ * shrunk first.
+ */
 const WRAP_BELOW = 14;
 /** The height that a zone's name and member count need beside its cells. */
 const LABEL_HIGH = 32;
@@ -29,7 +32,7 @@ export interface FieldLayout {
   readonly blocks: readonly Block[];
   readonly width: number;
   readonly height: number;
-  /** Space for names at the left: of the first level (zones), and of the second one (services). */
+  /** The widths of the two label columns at the left: one for zone names, and one for service names. */
   readonly gutters: readonly [zone: number, service: number];
   /** True in the narrow layout, where names are placed above their cells. */
   readonly isNarrow: boolean;

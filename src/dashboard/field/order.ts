@@ -1,6 +1,6 @@
 import type { Members } from '../state/members.ts';
 
-/** Up to this many members, each service of a zone gets a row of its own. */
+/** In a cluster of up to this many members, each service of a zone gets a row of its own. */
 const ROWS_MAX = 1000;
 /** The order is rebuilt when more than this share of the members has come or gone since it was built. */
 const CHANGED_MAX = 0.1;
@@ -15,7 +15,7 @@ export interface Group {
 
 export interface Order {
   readonly groups: readonly Group[];
-  /** The number of members that were sorted. Members that came later are appended to their groups. */
+  /** The member count at the last full sort. Members that came later are appended to their groups. */
   readonly ordered: number;
   /** Members that were known when this order was made or extended. */
   readonly known: number;

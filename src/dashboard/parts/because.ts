@@ -9,9 +9,9 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
 }
 
 /**
- * Returns the member that told the agent of a death, if the agent saw nothing of the preceding suspicion. Another
- * member may have declared the death: when the update arrives through anti-entropy repair, the message names only its
- * sender.
+ * Returns the member that told the agent of a death, if the agent saw nothing of the preceding suspicion. The reporter
+ * is not necessarily the member that declared the death: an update that arrives through anti-entropy repair names only
+ * its sender.
  */
 export function reporter(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;

@@ -10,7 +10,7 @@ export interface Segment {
   readonly width: number;
 }
 
-/** The bar of a service: each status has the share of its instances. */
+/** Divides a service's bar into one segment per status, sized by the share of instances that have this status. */
 export function segmentsOf({ instances, passing, problems }: ServiceSummary): Segment[] {
   const counts = new Map<Segment['status'], number>(passing > 0 ? [['passing', passing]] : []);
   // The list of problems is truncated, so scale its counts up to all instances that do not pass.

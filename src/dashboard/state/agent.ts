@@ -38,7 +38,7 @@ export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   const response = await fetch(`v1/hearsay/${path}`, { ...init, headers });
   if (response.ok) return (await response.json()) as T;
   const words = (await response.text()).trim().slice(0, 400) || `It answered ${response.status}.`;
-  // An answer to an older request says nothing about the token that was entered since.
+  // Ask for a token only if the rejected one is still the saved one. The user may have entered a new one meanwhile.
   if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value = words;
   throw new Refusal(response.status, words);
 }

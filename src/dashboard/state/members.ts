@@ -24,7 +24,7 @@ export class Members {
   readonly versions: string[] = [];
   /** Estimated round trip, ms; undefined when it is not known. */
   readonly trips: (number | undefined)[] = [];
-  /** The ids of the members that are not simply alive. There are few, so scanning them is cheap. */
+  /** The ids of the members whose state is not 'a' (alive and not blocked). There are few, so scanning is cheap. */
   odd: readonly number[] = [];
   readonly dictionaries: { zones: readonly string[]; services: readonly string[]; versions: readonly string[] };
 
@@ -65,7 +65,7 @@ export class Members {
     return { alive: counts.a + counts.b, suspected: counts.s, failed: counts.f, left: counts.l, blocked: counts.b };
   }
 
-  /** The ids of the members in this state, which must not be 'a'. */
+  /** The ids of the members in this state. It searches only `odd`, so it does not work for 'a' (alive). */
   in(state: Exclude<StateLetter, 'a'>): readonly number[] {
     return this.odd.filter((id) => this.states[id] === state);
   }

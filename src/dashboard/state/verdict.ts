@@ -9,7 +9,7 @@ export interface Phrase {
   readonly tone?: 'bad' | 'warn';
 }
 
-/** Above this share of the members, a problem counts as one of the whole cluster, not of single members. */
+/** A problem that affects more than this share of the members counts as a problem of the whole cluster. */
 const MANY = 0.01;
 
 /** Maximum number of conditions that the headline names. */

@@ -9,7 +9,7 @@ const CLASSES = 5;
 
 /** How one update reached the members, ready to be drawn. */
 export interface Wave {
-  /** When each member heard of it, by id, ms after the first; -1: it has not answered. */
+  /** When each member got the update, in ms after the first member, indexed by id. -1: the member has not answered. */
   readonly after: Float32Array;
   /** The arrival times in ascending order. */
   readonly times: readonly number[];

@@ -70,7 +70,7 @@ export class HandedLinks {
       emit: (event) => this.#events.push(event),
       reject: report,
       count: (out, back) => {
-        // Only the side that has dialled counts the link's bytes, for both directions.
+        // Only the side that opened the link (id > 0) counts its bytes, and it counts both directions.
         if (id < 0) return;
         sent += out;
         received += back;

@@ -56,7 +56,8 @@ export class LayerLinks {
       cancel();
       if (streams.isStopped) return;
       if (outcome instanceof Uint8Array) turn((atMs) => engine.handleStreamReply(atMs, request.id, NO_BYTES));
-      // A message that the link has taken may have arrived, so it is not repeated.
+      // If the link has sent the message, it may have arrived, so report a failure rather than risk a duplicate. Only
+      // an unsent message falls back to a stream of its own.
       else if (outcome.isSent) turn((atMs) => engine.handleStreamFailure(atMs, request.id, outcome.why));
       else new OpenedStream(request, streams);
     };

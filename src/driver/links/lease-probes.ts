@@ -7,8 +7,8 @@ import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
 
 /**
- * If a probed member does not confirm within this many ms, as after a crash, all members are probed. Half of the lease
- * is left by then.
+ * A renewal first probes only as many members as the quorum needs. If one does not confirm within this many ms, as
+ * after a crash, all members are probed. Half of the lease is left by then.
  */
 const RETRY_MS = 200;
 /** A timer may fire this much too early, ms. */
@@ -92,7 +92,7 @@ export class LeaseProbes {
       if (!(outcome instanceof Uint8Array)) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
-      // Reschedule now, which avoids an unnecessary wake-up for the retry.
+      // If this confirmation has renewed the lease, replanning replaces the retry timer and so saves a wake-up.
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {

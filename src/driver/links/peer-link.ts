@@ -18,7 +18,7 @@ import { whyFailed } from '../stream-problems.ts';
 export const TICK_MS = 1000;
 /** A side that has written nothing for this many ticks sends an empty record. */
 const KEEPALIVE_TICKS = 2;
-/** A side that respects its flow-control window never has this much waiting in the socket. */
+/** The limit on unsent bytes in the socket. A sender that respects its flow-control window never reaches it. */
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
 /** The overhead that is counted for each waiting record, bytes. It also bounds the number of small records. */
 const RECORD_COST_BYTES = 16;
@@ -80,7 +80,7 @@ export class PeerLink {
   readonly #nonce: Uint8Array;
   /** The session so far, while a request link is in its handshake. */
   #session: Omit<LinkSession, 'unread'> | undefined;
-  /** The bytes of the acceptor's nonce that have arrived so far. */
+  /** The nonce of the side that accepted the link, as far as its bytes have arrived. */
   #greeting: Uint8Array = NO_BYTES;
   #writer: RecordWriter | undefined;
   #reader: RecordReader | undefined;
@@ -252,7 +252,8 @@ export class PeerLink {
     if (this.#isClosed) return;
     this.close();
     const { id } = this.#opened;
-    // The application's thread knows an accepted link only once it is open.
+    // The application's thread knows a link that we opened (id > 0) from the start, but an accepted link (id < 0) only
+    // once it is open. Report the close only for a link that it knows.
     if (this.#isOpen || id > 0) this.#port.emit({ kind: 'closed', id, why, isFault });
   }
 }

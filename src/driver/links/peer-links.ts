@@ -94,7 +94,7 @@ export class PeerLinks {
     return link;
   }
 
-  /** Stops, and delivers the events that have arrived. The streams end with the transport. */
+  /** Delivers the pending events and stops. It leaves the links' streams open, because the transport closes them. */
   stop(): void {
     this.#flush();
     this.#isStopped = true;
@@ -190,8 +190,9 @@ export class PeerLinks {
 
   #emit(event: LinkEvent): void {
     if (this.#isStopped) return;
-    // The program's thread is woken only once per pass. The engine's own links deliver at once, so that their work
-    // counts against the time budget for reading.
+    // Events for the program (LINK.program) are batched, so that its thread is woken only once per pass of the event
+    // loop. Events of the engine's own links are delivered at once, so that handling them counts against the time
+    // budget for reading.
     if (this.#kind !== LINK.program) this.#owner.deliver([event]);
     else if (this.#events.push(event) === 1) this.#world.soon(() => this.#flush());
   }

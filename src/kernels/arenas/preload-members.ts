@@ -75,8 +75,8 @@ export function preloadMembersLike(source: EngineKernels, others: readonly Engin
     queue.invalidate(nameId);
     const slot = (slotOf[nameId] as number) - 1;
     if (slot < 0) throw new Error('hearsay: preloadMembersLike() takes tables whose members the source has');
-    // If this row's profile differed from the one that the member announces, the member would refute each of its own
-    // announcements when gossip brings it back, and would never stop.
+    // The source's row must have the profile that the member itself announces. Otherwise the member would see a
+    // mismatch whenever gossip brings its own announcement back, and would refute it again and again.
     if (words[(slot * ROW.stride + ROW.profileId) >>> 2] !== profileId)
       throw new Error('hearsay: preloadMembersLike() takes members that the source knows as they announce themselves');
     install({ table, names, rows, order, slotOf, digests }, slot);

@@ -6,9 +6,10 @@ import type { MemberTable } from '../contract.ts';
 import { ROW, TABLE } from '../layout.ts';
 
 /**
- * Returns a member's rank, which is a hash of its ring position. The highest bits of the rank select the member's
- * slice, and the member with the lowest rank in a slice is its leader. Ring neighbours have unrelated ranks, so a ring
- * probe usually carries updates into another slice.
+ * Returns a member's rank, which is a hash of its ring position. Members are divided into groups called slices, and
+ * each slice has a leader that forwards updates to it. The highest bits of the rank select the slice, and the lowest
+ * rank in a slice leads it. Ring neighbours have unrelated ranks, so a ring probe usually carries updates into another
+ * slice.
  */
 export function sliceRank(position: number): number {
   return mixBits(position ^ 0x9e3779b9);
@@ -18,7 +19,10 @@ export function sliceOf(rank: number, bits: number): number {
   return bits === 0 ? 0 : rank >>> (32 - bits);
 }
 
-/** The first candidate at or after slot `from` whose position is at most `span` above `low`; -1 = none. */
+/**
+ * The first slot at or after `from` that passes isCandidate() and whose ring position is at most `span` above `low`; -1
+ * = none.
+ */
 export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: number, span: number): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
   for (let slot = from, at = (rowsOffset + from * ROW.stride) >>> 2; slot < end; slot++, at += ROW.stride >>> 2)
@@ -26,7 +30,7 @@ export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: n
   return -1;
 }
 
-/** The first candidate at or after slot `from` whose rank is below the limit of its slice; -1 = none. */
+/** The first slot at or after `from` that passes isCandidate() and has a rank below `limits[its slice]`; -1 = none. */
 export function nextBelowRank({ rowsOffset, u32 }: MemberTable, from: number, limits: Float64Array): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
   const bits = 31 - Math.clz32(limits.length);

@@ -3,8 +3,8 @@ import { EXT } from '../../wire/constants.ts';
 
 /**
  * Returns the term that a live member contributes to the state digest. Metadata and start time are not hashed, because
- * a change of either raises the incarnation. Of the capability flags, only the bits that every member needs are
- * included. native/kernels/state_hash.hpp has the same function.
+ * a change of either raises the incarnation. Of the capability flags (`ext`), only `stalled` and `state` are hashed,
+ * because only those must reach every member. native/kernels/state_hash.hpp has the same function.
  */
 export function stateHash(position: number, incarnation: number, ext: number): number {
   return mixBits(position ^ mixBits(incarnation ^ ((ext & (EXT.stalled | EXT.state)) << 24)));

@@ -45,7 +45,7 @@ export class BroadcastIndex {
       bucket = (bucket + 1) & this.#mask;
       const value = u32[this.#buckets + bucket] as number;
       if (value === 0) break;
-      // An entry may fill the hole unless its home bucket comes after the hole.
+      // Move the entry back into the hole, unless the hole lies before its home bucket, where a lookup would miss it.
       const home = homeBucket(this.#keyOf(value), this.#shift);
       if (((bucket - home) & this.#mask) < ((bucket - hole) & this.#mask)) continue;
       u32[this.#buckets + hole] = value;

@@ -58,8 +58,8 @@ export class BroadcastLane {
   readonly #part = new Uint32Array(UNSORTED_MAX);
 
   /**
-   * For each entry in the current packet: its position in the lane. `#movers` has the entries that stay in the queue,
-   * and `#targets` has their new positions.
+   * Scratch arrays for the current packet. `#positions` has the lane position of each chosen entry. `#movers` has those
+   * chosen entries that stay in the queue, and `#targets` has their new positions.
    */
   readonly #positions = new Uint32Array(COMPOUND_PARTS_MAX);
   readonly #movers = new Uint32Array(COMPOUND_PARTS_MAX);
@@ -190,8 +190,8 @@ export class BroadcastLane {
       const at = this.#entries + entry * ENTRY_WORDS;
       const length = u32[at + LENGTH] as number;
       if (length > free) {
-        // The search uses an id of infinity, which is above every real id. So it finds the first entry of the tier that
-        // is short enough, or the next tier.
+        // This entry is too long. Skip to the first entry with the same transmit count (`tier`) that fits into `free`,
+        // or else to the next tier. The id of infinity sorts before every real entry of that length, so none is missed.
         const tier = u32[at + TRANSMITS] as number;
         position = this.#lowerBound(position + 1, count, tier, free, Number.POSITIVE_INFINITY);
         continue;

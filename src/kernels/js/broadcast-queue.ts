@@ -263,7 +263,10 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     return true;
   }
 
-  /** Frees space for this many entries at once, because an eviction is cheap only in a sorted lane. */
+  /**
+   * Evicts until `entries` entries are free. It evicts in bulk after one sort, because an eviction is cheap only in a
+   * sorted lane.
+   */
   #evictFor(entries: number): void {
     const keep = this.capacity - Math.min(entries, this.capacity);
     if ((this.u32[LIVE] as number) <= keep) return;

@@ -1,2 +1,2 @@
-// The twin of the addon's AES-GCM. The wire formats use it for a key that has no other cipher.
+// The TypeScript counterpart of the addon's AES-GCM. The code in wire/ uses it for a key that has no other cipher.
 export { nodeCipher } from '../../wire/crypto.ts';

@@ -109,8 +109,8 @@ export class DeltaReader {
   }
 
   /**
-   * Reads the head: the number of rows, the bytes of names and addresses (into #scratchEnd), and where the
-   * columns are.
+   * Reads the block's head: the number of rows, the total size of names and addresses (stored in #scratchEnd), and the
+   * length of each column.
    */
   #open(start: number, end: number): number {
     const head = DELTA_COLUMNS;

@@ -23,8 +23,8 @@ import { sameBytes } from './profile-draft.ts';
 /** The length of a profile's first bytes, which hold the layers and the versions. */
 const ABILITY_BYTES = PROFILE.port;
 /**
- * How many buckets the search for a string looks at. If it is not found there, the string is written again:
- * that costs bytes, but not time.
+ * The maximum number of buckets that a dictionary lookup probes. A string that is not found within them is written out
+ * again, which makes the block larger but keeps the lookup time bounded.
  */
 const PROBES_MAX = 8;
 const CHECKSUM_BYTES = 4;

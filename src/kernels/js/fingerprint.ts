@@ -22,8 +22,8 @@ export function setNumber(words: Int32Array, at: number, value: number): void {
 }
 
 /**
- * Calculates the fingerprint of a map's record from its parts. A part stays until it is set again. Returned
- * hashes are unsigned, and valid until the next call.
+ * Calculates the fingerprint of a map's record from its parts. Each part keeps its value until it is set again, so a
+ * caller need only set those that change. Returned hashes are unsigned, and valid until the next call.
  */
 export class Fingerprint {
   readonly #secret: Uint32Array;
@@ -42,7 +42,7 @@ export class Fingerprint {
     return this.#hash;
   }
 
-  /** Returns the hash of the key. Its upper half is the position. */
+  /** Sets the record's key and returns its hash. The upper half of that hash is the record's position. */
   setKey(bytes: Uint8Array, at: number, length: number): Halves {
     this.#set(PART.key, this.keyed(bytes, at, length));
     return this.#hash;

@@ -218,7 +218,8 @@ export class JsInterner implements Interner {
     for (let i = 0; i < 4; i++) if (u32[HASH_KEY + i] !== key[i]) isSame = false;
     if (isSame) return;
     for (let i = 0; i < 4; i++) u32[HASH_KEY + i] = key[i] as number;
-    // After 2^32 keys the epoch wraps around. By then all hashes of the first keys have been replaced.
+    // A new epoch invalidates all cached hashes. It wraps around after 2^32 key changes, by which time the hashes of
+    // the first epochs have long been replaced.
     u32[HASH_EPOCH] = epoch === 0xffffffff ? 1 : epoch + 1;
   }
 

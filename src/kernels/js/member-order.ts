@@ -54,8 +54,8 @@ export class MemberOrder {
     if (wanted <= 0 || live === 0) return 0;
     if ((mask & PICK.heardFirst) !== 0) return this.#sampleHeardFirst(nowMs, wanted, mask, deadForMs, exceptSlot);
     if (live < 3 * wanted && live <= capacity) {
-      // Shuffles a copy of the list and looks at each member, until there are enough. Chosen members
-      // are written to the front of the copy, which the shuffle has already passed.
+      // Small table: copy the probe list into `picks`, and shuffle it one step at a time until enough suitable members
+      // are found. The results overwrite the front of the same array, which the shuffle has already passed.
       for (let i = 0; i < live; i++) u32[picks + i] = rows.slotAt(i);
       for (let i = 0; i < live && found < wanted; i++) {
         const j = i + sfc32Below(u32, PRNG, live - i);
@@ -77,8 +77,9 @@ export class MemberOrder {
   }
 
   /**
-   * Starts at a random place in the list, so that a few suitable members among very many are found in one
-   * pass. The list is in random order, so every member is equally likely.
+   * Samples members, preferring those that we have heard from. It scans the probe list from a random start instead of
+   * drawing at random, so that one pass finds even a few suitable members among very many. The list is in random order,
+   * so every member is equally likely.
    */
   #sampleHeardFirst(nowMs: number, wanted: number, mask: number, deadForMs: number, exceptSlot: number): number {
     const rows = this.#rows;

@@ -20,7 +20,10 @@ export class MemberRows {
   u32!: Uint32Array;
   f64!: Float64Array;
   sections!: MemberTableSections;
-  /** The context of the current call, for the journal. Changes of a fast-path merge are not listed in OUT. */
+  /**
+   * These three fields describe the current call, and are read when a change is recorded. With `isFastMerge`, changes
+   * go only to the journal, not to the list of changes (OUT).
+   */
   nowMs = 0;
   isFastMerge = false;
   accuser = 0;

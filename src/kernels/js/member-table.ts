@@ -126,8 +126,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const began = rows.begin();
     rows.nowMs = nowMs;
     rows.setWord(TABLE.outCount, 0);
-    // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4
-    // step 4).
+    // When we declare ourselves dead, accuser and accused are the same, which means that we leave (§9.4 step 4).
     const isSelf = rows.word(TABLE.selfSlot) === slot + 1;
     const status = kind === MESSAGE.suspect ? STATUS.suspect : isSelf ? STATUS.left : STATUS.dead;
     this.#accuseRow(nowMs, slot, status, incarnation >>> 0, NO_RECORD, evidence);
@@ -245,8 +244,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * True when the draft's member has a compatible protocol version. memberlist refuses every list that contains an
-   * incompatible member.
+   * True when the protocol versions in `#draft` are compatible with ours. The check is needed because memberlist
+   * refuses every member list that contains an incompatible member.
    */
   #isCompatibleWithUs(): boolean {
     const rows = this.#rows;
@@ -314,13 +313,13 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      // A hearsay process at a new address must use a higher incarnation than the previous process of that name.
-      // Otherwise a late accusation of the old process would apply to the new one.
+      // Only a memberlist member (ext === 0) may move at any incarnation. A hearsay process at a new address must use a
+      // higher one than its predecessor. Otherwise a late accusation of the old process would apply to the new one.
       if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
 
-    // 6, 7, 9. Believe any incarnation of an unknown member, and of our own start.
+    // Steps 6, 7 and 9. A jump of the incarnation is capped, except for an unknown member and for our own start.
     const incarnation = isCreated || isBootstrap ? received : countedIncarnation(knownIncarnation, received);
     const isLeap = incarnation !== received;
     if (isLeap && this.#isLeapTooSoon(nowMs)) return NEED.none;
@@ -438,8 +437,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Makes a row for an unknown name and returns its slot. Or returns -NEED; then only the order of free ids
-   * has changed.
+   * Makes a row for an unknown name and returns its slot. On failure it returns a negated NEED code, and nothing has
+   * changed but the order of the interners' free ids.
    */
   #createRow(codec: PacketCodec, at: number): number {
     if (!this.#rows.hasRow()) return -NEED.rows;
@@ -449,7 +448,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const nameOffset = codec.u32[(at + RECORD.nameOffset) >>> 2] as number;
     const nameLength = codec.u32[(at + RECORD.nameLength) >>> 2] as number;
     const nameId = this.names.internAt(codec.u8, nameOffset, nameLength);
-    // The interner may be shared with other tables. Then it can be larger than our index by name.
+    // An interner that is shared with other tables can return an id beyond the end of our index by name id.
     if (nameId === 0 || nameId >= this.#rows.sections.nameCapacity) {
       this.names.release(nameId);
       this.profiles.release(profileId);

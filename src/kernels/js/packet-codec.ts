@@ -61,8 +61,8 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
       if (code !== REJECT.none) {
         this.takeBack(firstRecord, firstScratch);
         this.skippedParts = firstSkipped;
-        // Earlier datagrams have used the space that this one needs. Leave it for the next call, which has all the
-        // space.
+        // The datagram may have failed only because earlier ones used up the records or the scratch. Do not reject it:
+        // leave it for the next call, which starts with all the space.
         if (code === REJECT.oversized && (firstRecord > 0 || firstScratch > this.scratchOffset)) break;
       }
       u32[(at + PACKET.result) >>> 2] = -code;

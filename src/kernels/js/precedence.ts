@@ -42,9 +42,9 @@ export const UPDATE_FLAG = {
 } as const;
 
 /**
- * The incarnation with which an update is compared. If it is more than LEAP_MAX above the known one, it is reduced to
- * that distance, so that the member can still refute it. If a node has missed such a forged update, the refutation is
- * too far ahead for it as well, so that node must receive the refutation twice.
+ * Caps a received incarnation at LEAP_MAX above the known one, so that a member can still refute a forged update with a
+ * huge incarnation. The cap has a cost: for a node that missed the forged update, the refutation is also more than
+ * LEAP_MAX ahead, so that node must receive the refutation twice.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
   // Math.min() would return a double, which makes the following code slower.
@@ -97,7 +97,8 @@ export function supersedes(
       // A member that was declared dead may in fact have left, or an operator may force it to leave. No other update
       // replaces "dead" at the same incarnation.
       if (knownStatus === STATUS.dead) {
-        // The member has come back and died again. A late update about its return must not revive it (§19.23).
+        // A death at a higher incarnation means that the member has come back and died again. For a hearsay member,
+        // accept it, so that a late alive message about that return cannot revive the member (§19.23).
         const isLater = newIncarnation > knownIncarnation && (updateFlags & UPDATE_FLAG.extended) !== 0;
         return newStatus === STATUS.left || isLater ? PRECEDENCE.accept : PRECEDENCE.ignore;
       }

@@ -93,7 +93,7 @@ export class ProfileDraft {
     return true;
   }
 
-  /** Uses the versions of a known profile when the record contained fewer than six bytes. */
+  /** If the record had fewer than six version bytes, copies the versions from a known profile into the draft. */
   keepVersions(profileId: number): void {
     if (this.#vsnLength >= VSN_BYTES) return;
     const from = this.#profiles.offsetOf(profileId) + PROFILE.vsn;

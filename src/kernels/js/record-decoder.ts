@@ -63,7 +63,7 @@ ORDER[MESSAGE.ack] = [FIELD.seqNo, FIELD.payload];
 ORDER[MESSAGE.suspect] = SUSPICION;
 ORDER[MESSAGE.alive] = [FIELD.incarnation, FIELD.node, FIELD.addr, FIELD.port, FIELD.meta, FIELD.vsn];
 ORDER[MESSAGE.dead] = SUSPICION;
-// A node state has no type of its own, so its kind is the type of the message that contains it.
+// A node state (one member in a push/pull) has no message type of its own, so it uses that of the push/pull.
 ORDER[MESSAGE.pushPull] = [FIELD.name, FIELD.addr, FIELD.port, FIELD.meta, FIELD.incarnation, FIELD.state, FIELD.vsn];
 ORDER[MESSAGE.compress] = [FIELD.algo, FIELD.buf];
 ORDER[MESSAGE.nack] = [FIELD.seqNo];

@@ -6,8 +6,8 @@ import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from
 /** The mask of a row's status word that removes the flags that programs do not see. */
 const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
 /**
- * Names and profiles are shorter than a block. This mask keeps a length in range even when another thread is writing
- * it.
+ * The mask for the length of a name or profile, which is always below BLOCK_BYTES_MAX. Masking keeps the length in
+ * range even if it was read while another thread was writing it.
  */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
 

@@ -25,8 +25,8 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
   readonly names: NativeInterner;
   readonly profiles: NativeInterner;
   /**
-   * The TypeScript rows over the same arena. Choosing three members takes less time than a call into C++
-   * (docs/internals/benchmarks.md).
+   * A TypeScript view of the same arena, for small operations. For example, choosing three members in TypeScript takes
+   * less time than a call into C++ (docs/internals/benchmarks.md).
    */
   readonly #rows: MemberRows;
   readonly #order: MemberOrder;

@@ -128,7 +128,8 @@ class Averagings implements Layer {
   /** Takes part in an averaging of another member, unless there are too many. */
   #join(nowMs: number, key: string, { id, cycles }: Average, from: MemberRef): Averaging | undefined {
     if (this.#count((one) => one.answer === undefined) >= JOINED_MAX) {
-      // When there are too many runs, all members keep those with the lowest ids, so at least those succeed.
+      // Over the limit, the run with the highest id loses. All members apply this rule, so the runs with the lowest ids
+      // keep all their members and succeed.
       const joined = [...this.#running].filter(([, one]) => one.answer === undefined).map(([other]) => other);
       const last = joined.sort().at(-1) as string;
       if (last < key) {

@@ -2,7 +2,7 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import { Fifo } from '../../util/fifo.ts';
 import type { TreeMessage } from './message.ts';
 
-/** The number of new messages that are handled per ms of the engine's clock. They take a few ms of work. */
+/** The number of new messages that are handled per ms of the engine's clock. Handling this many takes a few real ms. */
 const MESSAGES_PER_TURN = 16;
 /** Maximum number of queued messages. Senders retransmit those that do not fit. */
 export const BACKLOG_MAX = 4096;

@@ -58,7 +58,7 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
   return out.finish();
 }
 
-/** A sender's messages on streams may still be on their way for this long after the last one arrived, ms. */
+/** After a sender's message has arrived on a stream, its other messages may still be in transit for this long, ms. */
 const TRANSFER_MS = 2000;
 
 /**

@@ -18,7 +18,7 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/** The retransmission backoff for a member that we send to directly (no delegate), in units of the ack timeout. */
+/** The retransmission backoff for a member that gets the message only for itself, in units of the ack timeout. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
 const ATTEMPTS_MIN = 4;
@@ -50,7 +50,7 @@ const LATE = 0.5;
 const LATE_MS_MAX = 1000;
 /** The payload limit for a member without this layer: what its own broadcasts carry in a 1,400-byte packet. */
 const PLAIN_BYTES_MAX = 1384;
-/** The maximum number of members that may wait for our report. Few do, as all members choose the same delegates. */
+/** The maximum number of members that may wait for our report. Usually few do: all members pick the same delegates. */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
@@ -69,7 +69,7 @@ export interface ForwarderParts {
   readonly timeouts: Timeouts;
   /** How much longer an ack may take because earlier messages of ours are in front of this one, ms. */
   queuedMs(): number;
-  /** False when members have requested so many bytes that the rate limit is exceeded. */
+  /** Charges `bytes` to the rate limit for data that other members request. Returns false when it is exceeded. */
   maySendLong(bytes: number): boolean;
 }
 
@@ -87,7 +87,7 @@ export class Forwarder {
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
-  /** The level of the interval that we have covered: each of its members has a task, or was sent the message. */
+  /** The level of the largest interval that we have covered. Each member in it has a task, or was sent the message. */
   #level = ALONE;
   #tasks: Task[] = [];
   #askers: Asker[] = [];
@@ -139,7 +139,7 @@ export class Forwarder {
   /** Handles another member's request for a report. An immediate answer echoes `attempt`. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
-    // We have the message, but were not asked to cover an interval this large.
+    // Ignore a request about a larger interval (a lower level) than the one that we were asked to cover.
     if (level < this.#level) return;
     const report = (tally: Tally, echo = 0): void => {
       const body = encodeReport(this.id, level, tally, echo);
@@ -176,7 +176,7 @@ export class Forwarder {
     const { avoided, level, waitMs, wantsReport } = message;
     this.#endMs = Math.max(this.#endMs, nowMs + message.timeMs);
     if (level >= this.#level) return;
-    // The first message with an id determines the content, even if a later one with that id differs.
+    // A later message with the same id updates only the forwarding parameters. The content stays that of the first.
     if (message !== this.#message)
       this.#message = { ...this.#message, avoided, waitMs, wantsReport: wantsReport || this.#message.wantsReport };
     const end = this.#level;
@@ -308,7 +308,7 @@ export class Forwarder {
     const asked = task.asked.at(-1);
     const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < REQUESTS_MAX);
     if (worker) {
-      // The delegate's report may have been lost, or the delegate has died.
+      // A delegate has the message, but its report is overdue. The report may be lost or the delegate dead, so ask.
       task.isAcked = false;
       worker.requests++;
       worker.unanswered++;
@@ -355,7 +355,7 @@ export class Forwarder {
     const { port, silence } = this.#parts;
     const isLiving = port.find(member.name) === member;
     const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
-    // Do not retransmit to a dead member. That would hold the sender's window, and delay the messages to all others.
+    // A dead member gets one attempt only. Retransmitting would hold the sender's window, and delay later messages.
     if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
@@ -467,7 +467,7 @@ export class Forwarder {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
-  /** Extends the wait once when nobody at all has answered, because the network is then slower than we thought. */
+  /** Returns until when to keep waiting if nobody at all has answered (see SEVERAL), or else 0. It is set only once. */
   #patientUntilMs(nowMs: number): number {
     if (this.#hasAnswers || this.#tasks.length < SEVERAL) return 0;
     this.#slowUntilMs ??= nowMs + SLOW_WAITS * this.#waitMs();

@@ -13,7 +13,10 @@ const ROUND_MS = 25;
 interface Repair {
   /** The member that last passed us a message of this sender. */
   source: MemberRef;
-  /** The end of the gap at the last request. The pause between requests doubles while this value stays the same. */
+  /**
+   * The counter of the gap's last missing message, as of our last request. The pause between requests doubles while
+   * this value stays the same.
+   */
   before: number | undefined;
   pauseMs: number;
   dueMs: number;

@@ -28,7 +28,7 @@ export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
 /** The minimum interval between two scans for old messages, ms. */
 const FORGET_STEP_MS = 100;
-/** The extra ack timeout for each of our messages in flight, and the limit for all of them together, ms. */
+/** Each of our messages in flight adds MESSAGE_MS to the ack timeout, up to QUEUED_MS_MAX in total. */
 const MESSAGE_MS = 2;
 const QUEUED_MS_MAX = 128;
 const FULL = 'too many broadcasts are under way; wait for one of them';
@@ -88,7 +88,7 @@ export class Broadcast implements Layer {
   readonly #forwarders = new Map<string, Forwarder>();
   /** The forwarders with work left to do. */
   readonly #active = new Set<Forwarder>();
-  /** The other forwarders, in the order in which they became idle. They are evicted first. */
+  /** The forwarders with no work left, in the order in which they became idle. They are evicted first. */
   readonly #idle = new Set<Forwarder>();
   /**
    * An iterator that stays at the first idle forwarder. A new iterator would have to skip all deleted entries before
@@ -123,7 +123,8 @@ export class Broadcast implements Layer {
       mayBatch: () => port.allReadBatches?.(false) === true,
       begin: (message) => this.#begin(message),
       progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
-      // Pass the whole message on for this member's leaves, because the sender does not reassemble its own parts.
+      // Leaves attached to this member need the whole message. A receiver passes it to its leaves after reassembling
+      // the parts, but the sender never reassembles, so it passes the message on here.
       uploaded: (id, data) => void port.deliverBroadcast(id, port.self.name, data),
     });
     this.#parts = {
@@ -180,7 +181,8 @@ export class Broadcast implements Layer {
     const { data, leaf } = request;
     if (leaf) {
       // A leaf that lost its core member repeats the message through another one. The message keeps its id, so each
-      // member gets it once. When there is no space, it is refused rather than queued, because it is network input.
+      // member still gets it once. Unlike our program's messages, a leaf's message is untrusted network input, so it is
+      // refused rather than queued when there is no space.
       if (!this.#forwarders.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
       else
         this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>
@@ -307,7 +309,7 @@ export class Broadcast implements Layer {
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
-    // This runs for most acks, so it only checks whether any message is pending.
+    // This runs for most probe acks, so it exits cheaply: when no timer is due, there is no recent message to list.
     return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#forwarders);
   }
 

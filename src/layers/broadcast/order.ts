@@ -85,8 +85,8 @@ export class OrderedReceiver {
   }
 
   /**
-   * Calls `pass` now or later. Returns false when the message comes too late. `bytes` is the memory that it holds while
-   * it waits.
+   * Calls `pass` once the message is next in its sender's order. Returns false, and never calls it, when this message
+   * or a later one was already passed on. `bytes` is the memory that the message holds while it waits.
    */
   add(nowMs: number, id: string, { before, agoMs }: Place, bytes: number, pass: () => void): boolean {
     const [bootId, count] = [bootIdOf(id), countOf(id)];
@@ -106,7 +106,8 @@ export class OrderedReceiver {
     this.#waiting.add(one);
     this.#bytes += bytes;
     this.#passReady(bootId);
-    // Do not wait for a predecessor that was sent long ago, or before our start, because it will not arrive any more.
+    // Do not wait for a predecessor that was sent long ago, or before this node started: it will not arrive any more.
+    // `nowMs` counts from our start, so `agoMs > nowMs` means the latter.
     if (agoMs > ORDER_MS || (last === undefined && agoMs > nowMs)) this.#stopWaiting(one);
     while (this.#waiting.size > ORDERED_MAX || this.#bytes > ORDERED_BYTES_MAX) this.#stopWaitingForOldest();
     return true;

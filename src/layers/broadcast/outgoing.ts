@@ -47,7 +47,9 @@ export class Outgoing {
   readonly #streamWindow = new StreamWindow();
   readonly #byPacket = new Fifo<Job>();
   readonly #byStream = new Fifo<Job>();
-  /** Ordered messages. Only the first one is also in one of the two other queues. */
+  /**
+   * The ordered messages that wait. Only the first one is also in the packet or stream queue, so they leave in order.
+   */
   readonly #ordered = new Fifo<Parcel>();
   /** The last parcel of each of the three queues. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};

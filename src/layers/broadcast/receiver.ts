@@ -44,7 +44,10 @@ export class Receiver {
   readonly #ordered: OrderedReceiver;
   /** The requests that were passed to the program, by their numbers. */
   readonly #requests = new Map<number, Forwarder>();
-  /** The forwarders of requests that wait until a message is complete, by the id of that message. */
+  /**
+   * The requests that ask whether a long message has arrived, while that message is still incomplete. Each value is the
+   * request's forwarder, keyed by the id of the long message.
+   */
   readonly #awaited = new Map<string, Forwarder>();
   #asked: RecentIds | undefined;
   #requestCount = PROGRESS_ID;

@@ -51,7 +51,7 @@ export class Silence {
     return untilMs !== undefined && nowMs < untilMs;
   }
 
-  /** True when the member has not answered since it was silent, however long ago. */
+  /** True when the member was once found silent, however long ago, and has not answered since. */
   lasts(position: number): boolean {
     return this.#untilMs.has(position);
   }

@@ -6,7 +6,7 @@ const MIN_MS = 10;
 const FIRST_MS = 100;
 /** The first timeout for members of other zones, ms. */
 const FIRST_FAR_MS = 300;
-/** The number of acks that must be measured before their round trips replace those of probes. */
+/** The ack timeout is based on the round trips of probes until this many broadcast acks have been measured. */
 const MEASURED_MIN = 8;
 /** Bounds of the timeout for a message on a stream, ms. The upper one leaves time for a second delegate. */
 export const STREAM_MIN_MS = 500;

@@ -8,7 +8,10 @@ const PACKETS_MIN = 512;
 /** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
 const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
-/** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
+/**
+ * A message counts as one packet per member, but at least this many. So a small cluster has PACKETS_MIN / 8 = 64
+ * messages in flight.
+ */
 const MESSAGE_PACKETS_MIN = 8;
 /**
  * A request stops counting against the window after this time, ms. By then it has been delivered, and is only waiting
@@ -38,7 +41,7 @@ export class PacketWindow {
     return this.#open.size;
   }
 
-  /** When the window opens further, unless a report arrives earlier. */
+  /** When the oldest request stops counting against the window (see REQUEST_MS); Infinity if there is none. */
   get dueMs(): number {
     const [oldest] = this.#requests;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + REQUEST_MS;

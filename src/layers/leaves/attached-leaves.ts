@@ -78,7 +78,7 @@ export class AttachedLeaves {
   /** Leaves that have not got all broadcasts. */
   readonly #behind = new Set<AttachedLeaf>();
   #secret: Uint8Array | undefined;
-  /** A random id of this process, by which a leaf recognizes it at a second address. */
+  /** A random id of this process. It lets a leaf recognize that two addresses lead to the same core member. */
   #bootId: number | undefined;
   #sweepMs = Number.POSITIVE_INFINITY;
   /** True when the last check of leases was postponed. */
@@ -119,7 +119,8 @@ export class AttachedLeaves {
     }
     const leaf = this.#bySession.get(message.number);
     if (leaf === undefined || !sameEndpoint(leaf.address.address, from.address)) {
-      // The leaf's address may have changed. It then attaches again, which validates the new address.
+      // The session is unknown, or the leaf's address has changed. Answering a heartbeat with `gone` makes the leaf
+      // attach again, which validates its new address.
       if (message.kind === LEAF_MESSAGE.heartbeat)
         this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.gone, message.number, []), BARE);
       else this.#port.refuse();
@@ -313,7 +314,10 @@ export class AttachedLeaves {
     if (this.#behind.size > 0) this.dueMs = nowMs + 1;
   }
 
-  /** Number of the next broadcast for a leaf that gets all of them. */
+  /**
+   * Advances `leaf.sent` and returns the log number to send next. Returns undefined if the leaf has been sent
+   * everything, or does not get all broadcasts from us.
+   */
   #next(leaf: AttachedLeaf): number | undefined {
     if (!leaf.isEager || leaf.sent >= this.#log.last) return undefined;
     leaf.sent = Math.max(leaf.sent + 1, this.#log.first);

@@ -8,14 +8,14 @@ import { CORE, words } from './message.ts';
 
 /** Timeout of a request, ms. */
 const TIMEOUT_MS = 4000;
-/** Maximum number of open requests, and of remembered requests of others. */
+/** Maximum number of our open requests, and also of other members' requests that we remember for deduplication. */
 const CALLS_MAX = 4096;
 /** Longer requests go by stream. */
 const PACKET_BYTES_MAX = 1200;
 
 type Done = (answer: Uint8Array | undefined) => void;
 
-/** Answers a request of another core member. undefined: no answer. */
+/** Handles a request of another core member, and passes the answer to `done`, or undefined for no answer. */
 export type CallHandler = (nowMs: number, subject: number, fields: ByteReader, done: Done) => void;
 
 /** Requests between core members. Each is handled once, however often it arrives. */

@@ -39,8 +39,7 @@ export class Directory {
   /** The leaves of this member. */
   readonly #own = new Map<string, Own>();
   /**
-   * The leaves for which this member keeps the directory entry, each with its core members and the expiry of that
-   * entry.
+   * The part of the directory that this member keeps: leaf name -> core member name -> when that attachment expires.
    */
   readonly #records = new Map<string, Map<string, number>>();
   #members: Rendezvous<MemberRef> | undefined;

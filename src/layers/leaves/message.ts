@@ -173,7 +173,7 @@ export const SUBJECT = {
   deliver: 1,
 } as const;
 
-/** What became of a message. When several routes fail, the highest value counts. */
+/** The outcome of sending a message to one receiver. When several routes fail, the highest value is reported. */
 export const DELIVERY = {
   /**
    * The reply of an older member that does not support message ids. It reads the leading empty name as the receiver,

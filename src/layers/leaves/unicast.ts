@@ -58,8 +58,8 @@ export class UnicastRouter {
     else if (member) this.#tryEach(port.has(member) ? [member] : [], unicast, DELIVERY.absent, done);
     else
       this.#host.find(unicast.to, (cores) => {
-        // A directory lookup does not carry the message. So if the lookup times out, the message has certainly not
-        // arrived.
+        // `cores` is undefined when the directory lookup has timed out. The message itself has not been sent then, so
+        // the result is `absent` rather than `unknown`.
         this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], unicast, DELIVERY.absent, done);
       });
   }

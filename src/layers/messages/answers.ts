@@ -6,7 +6,10 @@ import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 
 /** Maximum number of unanswered requests of programs. */
 export const REQUESTS_UNANSWERED_MAX = 1024;
-/** Extra slots for requests about keys, services and operations, so that a stuck program cannot block those. */
+/**
+ * Requests about keys, services and operations may exceed REQUESTS_UNANSWERED_MAX by this many. So they still get
+ * through when a stuck program has used up that limit.
+ */
 export const REQUESTS_RESERVED = 256;
 /** The maximum number of replies that are kept in case they were lost, and their maximum total size in bytes. */
 export const REPLIES_MAX = 16_384;

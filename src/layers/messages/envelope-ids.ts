@@ -27,7 +27,7 @@ export class EnvelopeIds {
       this.#current = new Set();
     }
     if (this.#current.has(id)) return false;
-    // An id in the older generation is added again, so that a request is remembered for as long as it is retransmitted.
+    // Add the id even if `#previous` has it, so that a request is remembered for as long as it is retransmitted.
     this.#current.add(id);
     return !this.#previous.has(id);
   }

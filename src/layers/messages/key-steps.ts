@@ -35,7 +35,7 @@ const FAILED_MAX = 1024;
 const FAILED_MS = 24 * 3600 * 1000;
 const NAMED_MAX = 16;
 
-/** The keys of a node and their settings, with the names of the engine's settings. */
+/** A node's keyring and its encryption settings. The fields are named as in the engine's configuration. */
 export interface KeyAccess {
   readonly keyring?: Keyring | undefined;
   readonly verifyIncoming?: boolean | undefined;
@@ -93,7 +93,7 @@ export class KeySteps {
       if (!(error instanceof HearsayError)) throw error;
       return outcomeOf(OUTCOME.error, bytesOf(error.message));
     }
-    // After the last step the member is ready for the next change.
+    // `keep` and `remove` complete a key change, so clear `#key`: a change to a different key may then begin at once.
     this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
     this.#untilMs = nowMs + ROTATION_MS;
     // Forget the failed members: they have only old keys, so they cannot come back.

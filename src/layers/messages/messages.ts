@@ -23,7 +23,7 @@ interface SendOptions {
   readonly isReliable?: boolean;
 }
 
-/** Argument of the command `sendTopic`. The receiver is this member, or one with the layer `topics`. */
+/** Argument of the command `sendTopic`. `to` must be this member, or a member that runs the layer `topics`. */
 export interface TopicUnicast {
   readonly to: string;
   readonly frame: Uint8Array;
@@ -66,7 +66,10 @@ class Messages implements Layer {
   readonly #asker: Asker;
   readonly #answerer: Answerer;
   readonly #keys: KeySteps;
-  /** Defined only when the node has encryption keys, because it costs time for each change of a member. */
+  /**
+   * Tells KeySteps which members have failed. This hook costs time on every member change, so it is defined only when
+   * the node has encryption keys.
+   */
   readonly memberChanged?: NonNullable<Layer['memberChanged']>;
   readonly #contacts = new FirstContacts();
   /** The parts that have timers. */
@@ -164,7 +167,10 @@ class Messages implements Layer {
     for (const part of this.#parts) if (part.dueMs !== undefined && nowMs >= part.dueMs) part.tick(nowMs);
   }
 
-  /** Opens an envelope that has passed the replay check. Its sender may still retransmit a request. */
+  /**
+   * Handles an envelope that is recent enough. A duplicate (`isNew` is false) is refused unless it is a request,
+   * because requests are retransmitted until they are answered.
+   */
   #open(nowMs: number, { envelope, by, isReliable }: Arrival, isNew: boolean): void {
     if (envelope.kind === ENVELOPE.request) this.#answerer.request(nowMs, envelope, isNew);
     else {
@@ -195,7 +201,8 @@ class Messages implements Layer {
     } else {
       const done = (problem: string | undefined): void => {
         if (problem !== undefined || !isReliable) answer(problem);
-        // Go through a command, so that the engine passes the present time and reads our timers afterwards.
+        // Call written() through the engine's command path rather than directly. That way it gets the current time, and
+        // the engine reads our timers afterwards.
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
       const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);

@@ -179,7 +179,7 @@ export class Asker {
     this.#plan(nowMs);
   }
 
-  /** Sends a request if it has no answer yet. Returns its weight in packets. */
+  /** Sends a request if it has no answer yet. Returns how much it counts towards REQUESTS_PER_STEP, in packets. */
   #send(nowMs: number, { ask, to }: OpenRequest): number {
     if (!ask.waiting.has(to) || !this.#asks.has(ask.id)) return 0;
     if (!this.#port.send(nowMs, to, ask.id, ask.data)) {

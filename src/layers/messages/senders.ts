@@ -146,8 +146,8 @@ export class Senders {
     this.#heldBytes += data.length;
     sender.held.push(held);
     if (sender.held.length > 1) {
-      // Ask again when this envelope comes from another process. The earlier envelopes may be from a process that has
-      // been replaced and will never answer.
+      // A request for the sender's clock is already open. Repeat it only if this envelope came from another process
+      // (`by`) than the previous one, because that earlier process may have been replaced and will never answer.
       if (sender.held.at(-2)?.by !== held.by) this.#ask(nowMs, sender);
       return;
     }

@@ -20,8 +20,8 @@ import {
 /** Number of test rumors that are remembered. */
 export const RUMORS_KEPT = 64;
 /**
- * When a member changes, all others learn of it within this time. Two changes that are further apart are
- * different updates.
+ * The time within which all members learn of a member change, ms. If two members heard of a change further apart than
+ * this, they heard of different updates.
  */
 const SAME_UPDATE_MS = 60_000;
 /** The maximum age of the digest in an answer, ms. */
@@ -261,7 +261,7 @@ class Reports implements Layer {
     let leastMs = SAME_UPDATE_MS;
     for (const one of this.#port.view.news()) {
       if (REPORT_SUBJECT[one.kind] !== subject || (one.id || one.about) !== text) continue;
-      // A member may have failed twice recently, so choose the failure whose time is closest.
+      // A member may have failed twice recently, so choose the update that we heard closest in time to the asker.
       const apartMs = one.id === '' ? Math.abs(this.#nowMs - one.heardMs - askersAgoMs) : 0;
       if (apartMs >= leastMs) continue;
       leastMs = apartMs;

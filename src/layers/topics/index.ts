@@ -94,7 +94,10 @@ class Topics implements Layer {
   }
 }
 
-/** The port of the tree. It passes broadcasts to the program as events of this layer, and to nobody else. */
+/**
+ * Wraps the port for this layer's inner Broadcast instance. The wrapper passes received broadcasts only to the program,
+ * as events of this layer.
+ */
 function treePortOf(port: LayerPort): LayerPort {
   const seen = new RecentIds(TOPIC_IDS_MAX);
   const isNew = (id: string, origin: string, isValid: boolean): boolean => {

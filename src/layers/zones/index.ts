@@ -25,7 +25,7 @@ export const HEARTBEAT_MS = 1000;
 const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
 export const FORGET_MS = 3_600_000;
-/** With more zones than this, lost ones without living members are forgotten. */
+/** When more zones than this are tracked, unreachable zones without living members are forgotten. */
 export const ZONE_LINKS_MAX = 128;
 /** Longer round trips are discarded, ms. */
 const ROUND_TRIP_MAX_MS = 60_000;
@@ -78,7 +78,8 @@ class ZoneWatch implements Layer {
   }
 
   tick(nowMs: number): void {
-    // After a late timer, packets of other members are lost or still in our socket, so their silence is not evidence.
+    // A late timer means that our process was paused. Heartbeats from that time are lost or still in our socket, so
+    // restart the silence timers rather than count the pause against the other zones.
     if (nowMs - (this.dueMs ?? nowMs) > LATE_MS) for (const link of this.#links.values()) link.onConfirmed(nowMs);
     this.dueMs = nowMs + HEARTBEAT_MS;
     this.#round++;
@@ -165,7 +166,7 @@ class ZoneWatch implements Layer {
   }
 
   #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
-    // Avoid listing the other zones unless one is lost, because that searches the whole table for their relays.
+    // others() searches the whole member table, so call it only if a report says that a zone is lost (an odd epoch).
     const isAnyLost = [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
     for (const name of isAnyLost ? this.#zones.others() : []) {
       const { linkEpoch = 0 } = reports.get(hashOf(name)) ?? {};

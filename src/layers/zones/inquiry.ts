@@ -41,7 +41,7 @@ export class LinkInquiry {
     if (this.#silent.size === 0) this.#end();
   }
 
-  /** Stops waiting for relays that were asked before this time. They may have died. */
+  /** Ends the inquiry if it began at or before `beforeMs`. Relays that have not answered by now may have died. */
   giveUp(beforeMs: number): void {
     if (this.isOpen && this.#startMs <= beforeMs) this.#end();
   }

@@ -6,8 +6,8 @@ const SILENT_MS = 3000;
 /** A difference between member lists that lasts less than this is taken for an update in flight, ms. */
 const DIFFERENCE_MS = 1000;
 /**
- * The shorter wait that replaces DIFFERENCE_MS after exchangeSoon(), for the second and third relay, ms. The first
- * relay does not wait.
+ * After exchangeSoon(), a relay waits only its rank (0, 1 or 2) times this long before it exchanges lists, ms. This
+ * replaces the wait that is based on DIFFERENCE_MS.
  */
 const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */
@@ -29,7 +29,9 @@ type Bytes = ReturnType<ZoneView['bytes']>;
 export class ZoneLink {
   /** The last round trip, ms; undefined before the first one. */
   roundTripMs: number | undefined;
-  /** When we last heard from the zone, and when somebody said that it still hears from it. */
+  /**
+   * `heardMs`: when we last heard from the zone. `#confirmedMs`: when another relay last said that it hears from it.
+   */
   heardMs: number;
   #confirmedMs: number;
   /**
@@ -38,7 +40,7 @@ export class ZoneLink {
   linkEpoch = 0;
   /** Since when the zone has been unreachable. */
   lostMs = 0;
-  /** The time since which the member lists have differed, and the member that has the other list. */
+  /** Since when our member list has differed from the zone's, and the member with which we compared it. */
   #differsMs: number | undefined;
   #partner: MemberRef | undefined;
   /** When our member list last equalled that of the zone. */

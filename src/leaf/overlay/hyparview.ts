@@ -37,7 +37,7 @@ export interface ViewPort {
   down(nowMs: number, member: MemberRef, loss: Loss): void;
   /** Counts a message that breaks the rules. */
   refuse(): void;
-  /** True when broadcasts travel over the link to this neighbour. Others are replaced first. */
+  /** True when broadcasts travel over the link to this neighbour. Neighbours that are not busy are evicted first. */
   isBusy(member: MemberRef): boolean;
 }
 
@@ -240,7 +240,7 @@ export class HyParView {
 
   #onJoin(nowMs: number, from: MemberRef): void {
     if (!this.#replacements.spend(nowMs)) {
-      // Too many requests at once. The sender can ask the members that we name instead.
+      // Too many neighbours were replaced recently, so do not accept the sender. Give it other members to ask instead.
       if (this.#shuffles.spend(nowMs)) this.#port.send(from, { kind: 'exchange', others: this.#members(nowMs) });
       else this.#port.refuse();
       return;
@@ -274,7 +274,7 @@ export class HyParView {
   #onAnswer(nowMs: number, from: MemberRef, isAccepted: boolean, replaced: MemberRef | undefined): void {
     const wasAsked = this.#forgetAsked(from.name);
     if (isAccepted && wasAsked) this.#add(nowMs, from, replaced);
-    // The answer came too late: we have asked others since then.
+    // The sender has accepted a request that we have given up on, so tell it that we are not its neighbour.
     else if (isAccepted && this.#neighbourOf(from.name) === undefined) this.#part(from, []);
     else if (wasAsked) {
       this.#refused.add(from.name);
@@ -323,7 +323,8 @@ export class HyParView {
 
   #onHeartbeat(nowMs: number, from: MemberRef): void {
     if (this.#neighbourOf(from.name)) return;
-    // The sender treats us as its neighbour, so either its answer to us or our last message to it was lost.
+    // The sender treats us as its neighbour, but we do not list it. If we had asked it, its acceptance was lost, so add
+    // it. Otherwise our last message to it was lost, so tell it that we are not its neighbour.
     if (this.#forgetAsked(from.name)) this.#add(nowMs, from);
     else this.#part(from, []);
   }

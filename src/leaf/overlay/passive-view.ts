@@ -8,8 +8,8 @@ export interface Observation {
 }
 
 /**
- * The maximum age of an update; an older one is dropped. Members pass updates on to each other, so without an age the
- * name of a dead member would circulate for ever.
+ * The maximum age of an observation of a member; an older one is dropped. Members pass observations on to each other,
+ * so without this limit the name of a dead member would circulate for ever.
  */
 export const AGE_MS_MAX = 3_600_000;
 

@@ -128,8 +128,8 @@ export class Plumtree {
   /** Adds a new neighbour. It may have missed the messages that we have, so we announce them. */
   up(nowMs: number, member: MemberRef): void {
     this.#startedMs ??= nowMs;
-    // The first broadcast prunes the links down to a tree. A link that is added later joins the tree only to replace a
-    // lost one.
+    // All links start eager, until the first broadcast prunes them to a tree. So a lazy link shows that the tree
+    // exists. From then on a new link starts lazy, and joins the tree only to replace a lost one.
     const hasTree = [...this.#links.values()].some(({ isEager }) => !isEager);
     const [grafts, asked] = [new Budget(GRAFTS_PER_SECOND), new Budget(GRAFTS_PER_SECOND)];
     const link = { member, isEager: !hasTree, grafts, asked };
@@ -181,8 +181,9 @@ export class Plumtree {
         // Sample the lateness only for payloads that we did not request. A requested one does not show when it would
         // have arrived by itself.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
-        // Shorten the tree only if we have not requested the message. Otherwise the requested copy would arrive as a
-        // duplicate and make us prune its sender. Shortening prunes this link too, so we would lose both.
+        // Shorten the tree only if we have not requested the message. Shortening prunes this link in favour of an
+        // announcer's. But a requested copy would then arrive as a duplicate and make us prune the announcer too, so we
+        // would lose both links.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);
       }
     }
@@ -248,7 +249,7 @@ export class Plumtree {
     for (const link of this.#links.values()) this.#sendAnnouncement(nowMs, link, recent);
   }
 
-  /** Announces those of these messages that the neighbour does not know from us. */
+  /** Announces the `kept` messages to a neighbour, except those that it is already known to have heard of. */
   #sendAnnouncement(nowMs: number, { member }: Link, kept: readonly Kept[]): void {
     const untold = kept.filter(({ announced }) => !announced.includes(member.name));
     if (untold.length === 0) return;
@@ -281,7 +282,8 @@ export class Plumtree {
   }
 
   /**
-   * If an announcer had the message many hops earlier than its sender, the announcer replaces the sender in the tree.
+   * Shortens the tree: if a neighbour announced the message with at least `shorterBy` fewer hops than the payload took,
+   * that neighbour replaces the payload's sender in the tree.
    */
   #shorten(sender: Link, hops: number, { announcers }: Missing): void {
     const better = announcers.find((each) => hops - each.hops >= this.#settings.shorterBy);
