@@ -16,16 +16,19 @@ import type { Fault, Sample } from './types.ts';
 import { haveOneDigest, viewOfTable, viewSizes } from './view.ts';
 import { zoneOfNode } from './zones.ts';
 
-/** Virtual time advances in steps of this length, ms. So nobody waits much longer than necessary. */
+/**
+ * Virtual time advances in steps of this length, ms. A scenario that waits for a condition tests it after each step, so
+ * it waits at most this much too long.
+ */
 const STEP_MS = 50;
 const SAMPLE_MS = 1000;
-/** Number of members through which a restarted node joins, as in a thread. */
+/** The number of members through which a restarted node joins. The load test on real sockets uses the same number. */
 const PEERS = 3;
 
 /**
- * The same scenarios in virtual time. The engine is the same, the network has the latency of a LAN (0.2 ms
- * and a tail of 0.3 ms one way), and no processor is ever busy. So the difference to the run on sockets is
- * the influence of the machine.
+ * Runs the scenarios of the load test in virtual time, with the same engine. The simulated network has the latency of a
+ * LAN (one way: 0.2 ms, with a tail of 0.3 ms), and no processor is ever busy. So a comparison with the run on real
+ * sockets shows the influence of the machine.
  */
 export async function simulateLoadTest(options: LoadTestOptions): Promise<LoadTestReport> {
   return new SimulatedFleet(options).run();

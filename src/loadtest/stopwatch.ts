@@ -1,7 +1,7 @@
 import type { Clock } from '../util/clock.ts';
 import { LongWork } from './long-work.ts';
 
-/** The time of the nodes of a thread, ms. It can pause while something takes long that is not measured. */
+/** The clock of a thread's nodes, ms. It can be paused during slow work that is not part of the measurement. */
 export class Stopwatch {
   readonly #read: () => number;
   #startedMs: number;

@@ -5,7 +5,7 @@ import { STATUS } from '../wire/constants.ts';
 import { indexOfInterned, indexOfName } from './addresses.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 
-/** Up to this many different live nodes that were declared dead are counted separately. */
+/** The maximum size of `#accused`, the set of live nodes that were wrongly declared dead. */
 const ACCUSED_MAX = 1000;
 
 const entry = new JournalEntry();
@@ -16,14 +16,17 @@ type Counts = Pick<Sample, 'declarationCount' | 'falsePositives' | 'suspicions' 
   readonly accused: readonly number[];
 };
 
-/** Counts the dead declarations of nodes about each other, true and false ones. All times are ms of the same clock. */
+/** Counts how often nodes declare each other dead, rightly or wrongly. All times are ms of the same clock. */
 export class Tally {
   /**
    * The nodes that a network fault affects. Dead declarations by or about these nodes do not count as false positives,
    * because a node that receives no packets has to conclude that the others have failed.
    */
   faulty: ReadonlySet<number> = new Set();
-  /** The kill time by node; NaN while it runs. A Map lookup would cost as much as the rest of a dead declaration. */
+  /**
+   * The time at which each node was killed, or NaN while it runs. This is an array because a Map lookup would cost as
+   * much as all other work for a dead declaration.
+   */
   readonly #killedAtMs: Float64Array;
   readonly #declarations = new Uint32Array(LATENCY_BUCKETS);
   /** By node: the time of the first dead declaration about it, -1 = none. */
@@ -36,7 +39,7 @@ export class Tally {
 
   readonly #onDeclared: (subject: number) => void;
 
-  /** `onDeclared` is called for the first declaration about a node, and for false ones. */
+  /** `onDeclared` is called for the first dead declaration about a killed node, and for each one about a live node. */
   constructor(nodes: number, onDeclared: (subject: number) => void = () => {}) {
     this.#onDeclared = onDeclared;
     this.#killedAtMs = new Float64Array(nodes).fill(Number.NaN);

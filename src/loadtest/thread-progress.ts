@@ -37,7 +37,7 @@ export class ThreadProgress {
   lagMs(nowMs: number, isDrained: boolean): number {
     if (isDrained) {
       this.#memory[this.#at + DRAINED] = this.#calledMs;
-      // This thread has now read everything that the other threads had sent up to that time.
+      // Our socket is empty, so we have read all that the other threads had sent by the time `#slowestMs`.
       this.#horizonMs = this.#slowestMs;
     }
     this.#calledMs = nowMs;
@@ -45,7 +45,10 @@ export class ThreadProgress {
     return Math.max(0, Math.min(LAG_MS_MAX, Math.floor(nowMs - this.#horizonMs - SLACK_MS)));
   }
 
-  /** The time by which this thread's late slice leaders will have sent their updates. */
+  /**
+   * The time by which this thread's slice leaders (see SliceLeaders) will have sent their updates. It is set when their
+   * timers fire late.
+   */
   set busyUntilMs(ms: number) {
     this.#memory[this.#at + BUSY_UNTIL] = ms;
   }

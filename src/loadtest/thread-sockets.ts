@@ -11,14 +11,15 @@ import { PortPerNode } from './loopback.ts';
 import type { ThreadInput } from './types.ts';
 
 export interface SocketOwner {
-  /** The handlers of one node's socket, or without an index those of the socket that all share. */
+  /** Returns the handlers for the socket of node `index`, or for the shared socket if `index` is undefined. */
   handlers(index: number | undefined): PacketHandlers;
   accept(connection: StreamConnection, index: number): void;
 }
 
 /**
- * The sockets of a load test's thread. Its nodes share a listener for streams and a UDP socket. This socket is bound to
- * all addresses, and the destination of a packet shows which node is meant. With dgram each node has its own socket.
+ * The sockets of a load test's thread. Its nodes share one TCP listener and one UDP socket. The UDP socket is bound to
+ * all addresses, so a packet's destination address identifies the receiving node. When node:dgram is used, each node
+ * has its own UDP socket instead.
  */
 export class ThreadSockets {
   /** The socket that all nodes share. Undefined with dgram. */
@@ -38,7 +39,7 @@ export class ThreadSockets {
     this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
   }
 
-  /** Returns the port of the thread, or that of each of its nodes. */
+  /** Binds the sockets. Returns the one port that the thread's nodes share, or a port for each node. */
   async bind(): Promise<readonly number[]> {
     const wildcard = { ip: new Uint8Array(4), port: 0 };
     const native = this.#input.udp === 'dgram' || this.#translation ? undefined : nativeUdp();

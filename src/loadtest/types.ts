@@ -103,7 +103,7 @@ export interface Sample {
   /** Packets that the system has dropped because a buffer was full, and packets that it has refused. */
   readonly kernelDrops: number;
   readonly sendDrops: number;
-  /** Packets and bytes that each live node has sent. Only in full samples. */
+  /** Packets and bytes that each live node has sent. Set only if the sample was requested with `isFull`. */
   readonly perNode: { readonly packets: Float64Array; readonly bytes: Float64Array } | undefined;
   /** Only in full samples. */
   readonly broadcasts: BroadcastCounts | undefined;

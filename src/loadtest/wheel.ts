@@ -10,8 +10,8 @@ export class Wheel<T> {
   readonly #places: T[][] = Array.from({ length: WHEEL_SPAN_MS }, () => []);
   #size = 0;
   /**
-   * The wheel's current time, before which there are no entries. `#next` counts the entries of this time that were
-   * already removed.
+   * `#atMs` is the wheel's current time; no entry is due before it. `#next` is the number of entries due at that time
+   * that pop() has already returned.
    */
   #atMs: number;
   #next = 0;
@@ -22,8 +22,8 @@ export class Wheel<T> {
   }
 
   /**
-   * Adds an entry. A time in the past is due at once, and a time beyond the span at the end of the span.
-   * Returns the resulting time.
+   * Adds an entry, and returns the time at which it is due. That is `atMs`, clamped to the WHEEL_SPAN_MS ms that begin
+   * at the wheel's current time.
    */
   push(atMs: number, item: T): number {
     const ms = Math.min(Math.max(atMs, this.#atMs), this.#atMs + WHEEL_SPAN_MS - 1);

@@ -6,7 +6,10 @@ export function zoneOfNode(index: number, zones: number): string | undefined {
   return zones === 0 ? undefined : `z${index % zones}`;
 }
 
-/** The metadata of a node. All have the same start time, so their names decide which of them are relays. */
+/**
+ * The metadata of a node. A zone's relays are its oldest members. Here all nodes announce the same start time, so their
+ * names break the tie.
+ */
 export function metaOfNode(index: number, zones: number): Uint8Array | undefined {
   const zone = zoneOfNode(index, zones);
   return zone === undefined ? undefined : encodeTags(zoneTags(zone, 0));

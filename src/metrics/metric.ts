@@ -1,7 +1,10 @@
 import { LATENCY_BOUNDS_MS, type Latency } from '../util/latency.ts';
 import type { Metric, Sample } from './text.ts';
 
-/** A value, or one for each value of the label that is named first: `['status', { alive: 3, dead: 1 }]`. */
+/**
+ * Either a single value, or a label's name with one value for each label value. For example: `['status', { alive: 3,
+ * dead: 1 }]`.
+ */
 type Values = number | readonly [label: string, values: Readonly<Record<string, number>>];
 
 export function gauge(name: string, help: string, values: Values): Metric {

@@ -4,7 +4,7 @@ import type { Metric } from './text.ts';
 
 type ShardStats = NonNullable<ClusterStats['shards']>[number];
 
-/** The links of a node, and its shards and singletons by their names. */
+/** The metrics of a node's links, shards and singletons. Shards and singletons are labelled with their names. */
 export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' | 'shards'>): Metric[] {
   const byName = (value: (stats: ShardStats) => number, some = shards): [string, Record<string, number>] => [
     'name',

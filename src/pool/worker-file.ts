@@ -27,7 +27,10 @@ export function engineFile(workerFile: string): URL {
   return pathToFileURL(realPathOf(isNode && existsSync(cached) ? cached : workerFile));
 }
 
-/** Under --preserve-symlinks, a thread that meets the worker file by two paths would load and run it twice. */
+/**
+ * Resolves the symbolic links in a file's path. Otherwise, under --preserve-symlinks, a thread that reaches the worker
+ * file by two paths would load and run it twice.
+ */
 export function realPathOf(file: URL | string): string {
   return realpathSync(fileURLToPath(file));
 }

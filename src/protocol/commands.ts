@@ -132,8 +132,8 @@ export class Commands {
     const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
-    // Without keys, a message that the layer's wrapping would make too long is sent unwrapped. This loses no replay
-    // protection, because the wrapping provides it only with keys.
+    // A layer's wrapping can make the message too long. Without encryption keys, we then send it unwrapped. This loses
+    // no replay protection, because the wrapping provides that only with keys.
     const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;

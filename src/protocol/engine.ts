@@ -202,7 +202,7 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** Called when `config.heartbeats` had no heartbeat from the successor by `dueMs`, or could not run then. */
+  /** Called when the heartbeat offload missed a heartbeat that was due at `dueMs`, or was not running then. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
@@ -394,7 +394,7 @@ export class GossipEngine {
 
   /** The next event. */
   pollEvent(): GossipEvent | undefined {
-    // Queue the remaining updates now, so that the broadcasts that they replace are reported in this turn.
+    // Queue the staged updates first. They may replace broadcasts, whose 'done' events then come in this turn.
     this.#parts.queue.flush();
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {

@@ -79,7 +79,7 @@ export class Inbox {
   /** Number of collected datagrams. It is kept separately, because changing the length of an array is slow in V8. */
   #count = 0;
   #top = 0;
-  /** True when something was applied before flush(), so the caller does not know yet that it has to poll. */
+  /** True when changes were applied before the caller's own call of flush(). That call must then tell it to poll. */
   #hasApplied = false;
 
   constructor(parts: InboxParts) {
@@ -138,8 +138,8 @@ export class Inbox {
   }
 
   /**
-   * Lets the table merge the datagrams from `packet` on, as the addon's socket does itself. Returns the index of the
-   * first datagram that needs the engine.
+   * Merges datagrams on the fast path, starting at index `packet`: the table applies their alive and dead messages by
+   * itself, as it does for the native addon's socket. Returns the index of the first datagram that needs the engine.
    */
   #fastMerge(nowMs: number, packet: number, end: number): number {
     const { codec, table } = this.#context.kernels;
@@ -213,7 +213,10 @@ export class Inbox {
     }
   }
 
-  /** The SOURCE of these datagrams. Only a relay has to know whether all are from its own zone. */
+  /**
+   * Returns the SOURCE of the datagrams [start, end). It is `zonePackets` if all come from our own zone. Only a relay
+   * needs that distinction, so other members skip the test.
+   */
   #sourceOf(start: number, end: number): number {
     const { members, scope } = this.#context;
     if (!scope.isRelay) return SOURCE.packets;
@@ -240,9 +243,9 @@ export class Inbox {
   }
 
   /**
-   * Resends a refutation to an accuser that has missed it, which shows in an accusation at an old incarnation. The
-   * accused may be this node or another member. Gossip will not repeat the refutation, so without this the accuser
-   * would soon declare the member dead. `incarnation` is our own incarnation.
+   * Resends a refutation to an accuser that has missed it. We recognize that case by an accusation at an outdated
+   * incarnation. The accused may be this node or another member. Gossip will not repeat the refutation, so without this
+   * the accuser would soon declare the member dead. `incarnation` is our own incarnation.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;
@@ -254,8 +257,8 @@ export class Inbox {
     if (record.number >= (isUs ? incarnation : members.incarnation(accused))) return;
     const slot = members.find(record.from);
     if (slot < 0 || members.isSelf(slot) || !gate.mayAsk()) return;
-    // Answer only the accuser, not the many members that forward its suspicion. A source address that belongs to no
-    // member may be the accuser's, behind NAT.
+    // Answer only if the packet comes from the accuser, not from one of the many members that forward its suspicion. If
+    // we are the accused, an address that belongs to no member counts too, because the accuser may be behind NAT.
     const from = this.#froms[packet] as Address;
     const isAccuser = sameEndpoint(members.address(slot), from);
     if (isUs && (isAccuser || members.slotAt(from) < 0)) direct.sendAlive(slot);

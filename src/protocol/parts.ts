@@ -211,8 +211,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
-    // Announce ourselves in two cases in which our seed's announcement is not enough. A seed in another zone informs
-    // only its own zone. And if we lead a slice as soon as we join, the seed does not inform that slice.
+    // Announce ourselves in two cases in which our seed's announcement is not enough. First, a seed in another zone
+    // informs only its own zone. Second, if we become a slice leader as soon as we join (see SliceLeaders), the seed
+    // does not inform the members of our slice.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
@@ -266,7 +267,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   onLeader(-1);
   unverified.onFlood(() => {
     forgetPlaces();
-    // Spoofed members may have filled the table. Ask for the real ones that we missed.
+    // Spoofed members may have filled the table, so that real ones were refused. Fetch those with state exchanges.
     if (unverified.isFlooded && stats.refusedByMembersMax > 0) pushPull.planRepairExchanges(timers.nowMs, MISSED_MS);
   });
   const validation = new AddressValidation(context, membership, outbox, sequences);

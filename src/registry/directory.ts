@@ -11,8 +11,8 @@ export interface RegistryMember {
   readonly status: Status;
   readonly stalled: boolean;
   /**
-   * For a dead member: true when the end of its process was observed, or when the member that declared it dead could
-   * reach a majority.
+   * Both fields describe a dead member. `crashed` is true when the end of its process was observed. `isConfirmed` is
+   * true when the member that declared it dead could reach a majority.
    */
   readonly crashed?: boolean;
   readonly isConfirmed?: boolean;
@@ -254,7 +254,9 @@ export class Directory {
 
   #touch(entry: Entry): void {
     const { name, changed, lists } = entry.service;
-    // Records that come and go while nobody reads the list must not fill the memory.
+    // `changed` is emptied only when the service's instances are read. So drop an entry that was deleted (no `record`)
+    // before any read listed it (no `instance`). Otherwise records that come and go between reads would fill the
+    // memory.
     if (entry.record || entry.instance) changed.add(entry);
     else changed.delete(entry);
     // clear() allocates, even when there is nothing to clear.

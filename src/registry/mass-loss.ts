@@ -60,7 +60,7 @@ export class MassLossGuard {
   readonly #kept = new Set<string>();
   /** The loss count at which the next check runs. The check scans all members, so it does not run for every loss. */
   #lookAt = 0;
-  /** Ends the protection's timer; undefined while there is no protection. */
+  /** Cancels the timer that ends the protection. undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
   /**
    * `#isInDoubt` is true while the running IsolationCheck suggests that this node is cut off. `#isCutOff` is the result
@@ -102,7 +102,7 @@ export class MassLossGuard {
   noteDead(member: RegistryMember): void {
     const { name } = member;
     const nowMs = this.#port.clock.now();
-    // A crash or a confirmed death says nothing about our own network.
+    // A crash, or a death that a majority has confirmed, cannot be caused by our own network. Treat it like a leave.
     if (member.crashed || member.isConfirmed) this.noteLeft(name);
     else if (this.#live.delete(name)) {
       this.#lost.set(name, { member, atMs: nowMs });
@@ -147,7 +147,8 @@ export class MassLossGuard {
   #onChecked(silent: readonly string[], answering: readonly string[], isFinal: boolean): void {
     if (this.#isStopped) return;
     this.#forgetOld(this.#port.clock.now());
-    // The sample represents the live members, so it excludes those that have died or left meanwhile.
+    // Extrapolate from the pinged sample to all live members. Ignore the silent members that have died or left since
+    // the ping, because they are no longer among the live ones.
     const missing = silent.filter((name) => this.#live.has(name));
     const silentCount = (this.#live.size * missing.length) / Math.max(1, missing.length + answering.length);
     const isCutOff =

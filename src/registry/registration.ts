@@ -109,7 +109,7 @@ export class Registration implements AsyncDisposable {
     });
   }
 
-  /** @internal `name:port`, and the id of an announced service. */
+  /** @internal The key of the instance's record: `name:port`, plus the service's id if an agent has announced it. */
   get key(): string {
     return keyOf(this.#record);
   }

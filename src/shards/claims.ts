@@ -98,24 +98,25 @@ export class Claims {
     const isDecided = this.#claiming.size === 0 || (await this.#claim(view));
     this.#claiming.clear();
     this.#isRunning = false;
-    // Retry soon while a takeover is pending, because the silent host may still turn out to have crashed.
+    // Retry soon while we wait for a silent host's `takeoverMs`. That host may still turn out to have crashed, which
+    // ends the wait early.
     const isWaiting = takeover.untilMs > 0;
     const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs / 2 + prng.below(backoffMs));
     this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, backoffMs };
   }
 
   /**
-   * Answers the survey of another host. The reply waits until this host's list of hosts is stable too. This host may
-   * have confirmed a departed host's lease later than the claimant did, so the claimant's own wait may end before that
-   * lease has expired.
+   * Answers the survey of another host, the claimant. The reply waits until this host's own list of hosts has been
+   * stable long enough. The claimant's wait alone is not enough: this host may have confirmed a departed host's lease
+   * more recently than the claimant did, so that lease may still be valid.
    */
   async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
     const { clock, hosts } = this.#context;
     const { presence } = this.#port;
     const copies = this.#copies;
     presence.observe(generation);
-    // If the `takeoverMs` of a silent host is about to elapse here, wait for that too. That is quicker than making the
-    // claimant survey again.
+    // If this host's wait for a silent host (`takeoverMs`) is about to end, delay the reply until then. That is quicker
+    // than making the claimant survey again.
     const { untilMs } = this.takeover;
     const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
     if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);
@@ -208,8 +209,8 @@ export class Claims {
   }
 
   /**
-   * Removes a shard from the claim if the round shows that another host has a copy of it, or may have one. Returns true
-   * when the owner of such a shard is still undecided, so that the claim should be repeated soon.
+   * Removes a shard from the claim if this round of the survey shows that another host has a copy of it, or may have
+   * one. Returns true when the owner of such a shard is still undecided, so that the claim should be repeated soon.
    */
   #judge(round: Round, versions: ReadonlyMap<number, number>): boolean {
     const copies = this.#copies;

@@ -74,8 +74,8 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // When a lease is overdue, force a new request to the engine. A delayed request distorts the engine's estimate of
-    // our clock, and each new request lets it correct that estimate.
+    // When a lease is overdue, send the engine a new request even if nothing has changed. The engine estimates our
+    // clock from the time in each request. A delayed request makes that estimate wrong, and a new one corrects it.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

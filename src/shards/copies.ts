@@ -63,7 +63,10 @@ export class Copy {
   /** The serialized state. It is set only while the copy is not open. */
   state: Uint8Array | undefined;
   activation: Activation | undefined;
-  /** True when another host may be serving the shard. The copy is then in doubt, or will be once it is closed. */
+  /**
+   * True when another host may be serving the shard. The copy's phase is then 'doubt', or will be once it is closed. A
+   * copy in doubt answers no calls until it has been compared with the copies of other hosts.
+   */
   isSuspended = false;
   /** For a copy in doubt: the host at which a survey has found another copy. */
   rival: Host | undefined;
@@ -158,8 +161,8 @@ export class Copies {
   }
 
   /**
-   * Returns the shard's change counter on this host. If two surveys see the same version, the shard has not passed
-   * through this host between them.
+   * Returns the shard's change counter on this host. If two rounds of a survey (see Claims) see the same value, the
+   * shard has not passed through this host between them.
    */
   version(id: number): number {
     return this.#versions.get(id) ?? 0;
@@ -269,7 +272,8 @@ export class Copies {
     };
     copy.phase = 'opening';
     copy.activation = activation;
-    // Actors need no guard on the signal: their calls are held instead, and they run nothing in the background.
+    // Make each read of the signal first check whether another host may have replaced this copy. Actors do not need
+    // that check: their calls are held instead, and they run nothing in the background.
     if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
@@ -283,7 +287,7 @@ export class Copies {
       abort.abort();
       if (!copy.isSuspended) this.failures++;
       if (this.has(copy)) this.#fault(copy, 'gain', error);
-      // A `gain` that was only slow still gets its `lose`, to free what it has opened.
+      // If `gain` has timed out but succeeds later, call `lose` with its result, to free what it has opened.
       Promise.resolve(gained)
         .then((late) => gained !== undefined && lose?.(late))
         .catch(() => undefined);
@@ -438,7 +442,8 @@ export class Copies {
     return new Promise((resolve, reject) => {
       const giveUp = (): void => reject(new Error(`it has not ended within ${limitMs} ms`));
       const context = this.#context;
-      // The timeout is counted in steps, so that a pause of this process does not make a callback time out.
+      // Count the timeout in short timer steps. A pause of this process then uses up only one step, and does not make
+      // the callback time out.
       const wait = (leftMs: number): (() => void) =>
         context.after(
           WAIT_STEP_MS,

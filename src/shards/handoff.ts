@@ -52,7 +52,8 @@ export class Handoffs {
   /** Queues a copy that should be elsewhere. Returns false when it stays. */
   enqueue(copy: Copy): boolean {
     const receiver = this.#route(copy);
-    // Without a quorum nobody can open the copy, so the receiver keeps it in doubt until a claim revives it.
+    // A draining host must hand the copy over even if the receiver has no quorum, and so cannot open it. Mark the copy
+    // as in doubt, so that the receiver keeps it until a claim revives it (see Claims).
     if (receiver?.condition === CONDITION.noQuorum && this.#context.isDraining) this.#copies.suspend(copy);
     (copy.phase === 'doubt' ? receiver?.doubtQueue : receiver?.queue)?.push(copy);
     return receiver !== undefined;
@@ -91,8 +92,8 @@ export class Handoffs {
   }
 
   /**
-   * Returns the receiver to which a copy should go; undefined when it should stay. During a handoff, pass as `isPacked`
-   * whether the copy was packed before the handoff closed it.
+   * Returns the receiver to which a copy should go, or undefined when it should stay. A handoff closes the copy, which
+   * makes it packed (serialized). So during a handoff, `isPacked` must say whether it was packed beforehand.
    */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;
@@ -165,8 +166,8 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
-      // Stop retrying: the other host may be offering its own copy to us, and we refuse that offer while our copy is
-      // busy.
+      // Do not retry the offer of a copy in doubt. The other host may be offering its own copy to us at the same time,
+      // and we refuse that offer for as long as our copy is busy here.
       else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);

@@ -140,7 +140,8 @@ export class HostList {
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
     this.#departures.set(name, { ...known, host, hasEnded });
-    // Never forget a record that the map still has, because the map would not report it again.
+    // Forget a departed host when its departure is old, or when too many are kept. But keep it while the map still has
+    // its record, because the map would not report that record again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
     if (isOld && !port.map.read(name, this.#name))
       for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);

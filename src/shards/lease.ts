@@ -3,7 +3,7 @@ import { type Contacts, type Holder, NOBODY } from './contacts.ts';
 import type { Context } from './context.ts';
 
 /**
- * A host whose timers were late by this much may have been declared dead, ms. It then gets a grace period of the same
+ * A host whose timers were late by this much, ms, may have been declared dead. It then gets a grace period of the same
  * length to renew its lease.
  */
 const BLOCKED_MS = 600;
@@ -54,8 +54,11 @@ export class Lease implements Holder {
   }
 
   /**
-   * The latest time at which a host in an unreachable zone may have renewed its lease through us. We probe such a host
-   * every RENEW_MS. So the TCP connection to it failed at most RENEW_MS after the last probe that it confirmed.
+   * The latest time at which a host in an unreachable zone may have renewed its lease through us. Such a host is not
+   * declared dead, so our engine confirms its lease probes for as long as the two hosts can reach each other.
+   *
+   * To learn when that ended, we probe the host ourselves every RENEW_MS. If it confirmed our probe from time T but not
+   * the next one, the contact was lost by T + RENEW_MS.
    */
   get lostZoneContactMs(): number {
     return RENEW_MS + Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
@@ -111,7 +114,10 @@ export class Lease implements Holder {
     return hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
   }
 
-  /** The latest time such that enough hosts for a quorum have confirmed a probe that was sent at or after it. */
+  /**
+   * The time from which the lease counts. For each other host, take the time at which we sent the last probe that it
+   * confirmed. The lease needs `needed` hosts, so it counts from the oldest of the `needed` most recent times.
+   */
   get #confirmedMs(): number {
     const latestFirst = this.#others.map((name) => this.#contacts.confirmedMs(name)).sort((a, b) => b - a || 0);
     return latestFirst[this.needed - 1] ?? Number.NEGATIVE_INFINITY;

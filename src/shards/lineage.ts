@@ -70,8 +70,9 @@ export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
 }
 
 function contains(a: Lineage, b: Lineage): boolean {
-  // A lineage at its size limit has dropped its oldest generations. If `a` contains the newest generation of `b`, it
-  // also contained the older ones.
+  // A lineage at its size limit has dropped its oldest generations. So if `a` is full, skip the entries of `b` that are
+  // older than `oldest`. The newest entry of `b` (i = 0) is always checked: if `a` contains that one, it once contained
+  // the older ones too.
   const oldest = a.answered[LINEAGE_MAX - 1]?.[0] ?? 0;
   return b.answered.every(
     ([generation, moves], i) =>

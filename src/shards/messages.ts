@@ -70,7 +70,7 @@ export interface Offer {
   /** The highest generation that the sender has seen. */
   readonly generation?: number;
   readonly hasState: boolean;
-  /** True when the copy is in doubt, and stays in doubt at the receiver. */
+  /** True when another host may have replaced the offered copy. The copy then stays in doubt at the receiver. */
   readonly isDoubt: boolean;
 }
 

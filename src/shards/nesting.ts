@@ -1,6 +1,9 @@
 /** One run of `answer`. */
 export interface AnswerScope {
-  /** undefined once `answer` has ended. Timers that `answer` has set still see the scope. */
+  /**
+   * The priority of the calls that this `answer` makes (see Nesting). It is reset to undefined when `answer` ends,
+   * because timers that `answer` has set still see this scope afterwards.
+   */
   priority: number | undefined;
 }
 

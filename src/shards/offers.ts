@@ -58,8 +58,8 @@ export class Offers {
     const copies = this.#copies;
     const presence = this.#presence;
     const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
-    // An offer from an older generation may be stale: the sender may have given it up, and a later claim may have
-    // revived the sender's copy.
+    // An offer that was made before the latest claim we know of may be stale. Its sender may have given the offer up,
+    // and that claim may have revived the sender's copy.
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
     if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
@@ -96,7 +96,7 @@ export class Offers {
       (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));
     const isConflict = choice.isConflict || savesOriginal;
     if (isSuspended && !offered.isDoubt) own.revive(offered.epoch);
-    // A survey that is running must notice that the offered copy has come here.
+    // put() increments the shard's version, so that a running survey notices that the offered copy has come here.
     copies.put(own);
     copies.distrust(own);
     if (!state) return true;
@@ -112,7 +112,8 @@ export class Offers {
     own.state = merged ?? winner;
     own.isStateLost = false;
     own.lineage = isOwnKept ? extend(own.lineage, offered.lineage.answered) : extend(offered.lineage, lineage.answered);
-    // The surviving copy now includes the original, so a duplicate of the original is not merged again.
+    // Give the surviving copy the older of the two origins. If a duplicate of the original arrives later, it then no
+    // longer counts as the original, and is not merged a second time.
     if (savesOriginal) own.lineage = { ...own.lineage, origin: Math.min(lineage.origin, offered.lineage.origin) };
     if (isConflict && loser && !merged) copies.reportLoss({ id, reason: 'conflict', state: loser });
     return true;

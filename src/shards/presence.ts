@@ -6,7 +6,10 @@ import type { Epoch } from './lineage.ts';
 /** How long calls are held while the host checks whether it has missed a claim, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
-/** The low digits of a generation are a hash of its claimant, so the sides of a partition use different ones. */
+/**
+ * A generation is the number that identifies a claim (see Claims). Its remainder modulo this step is a hash of the
+ * claiming host, so that the two sides of a partition use different generations.
+ */
 const GENERATION_STEP = 65_536;
 /**
  * The high digits of a generation are a hybrid logical clock with this resolution, ms. It orders the generations of
@@ -17,9 +20,9 @@ const GENERATION_MS = 100;
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Derives a fencing token from an epoch. The token grows with each claim and each handoff. The low digits of the
- * generation, which hold the claimant's hash, are halved. That leaves room to add the number of moves without further
- * digits, so the token stays a safe integer.
+ * Derives a fencing token from an epoch. The token grows with each claim and each handoff (`moves`). Appending the
+ * moves as further digits would exceed the safe integers. So the generation's low digits, which hold the claimant's
+ * hash, are halved, and the moves are added in the range that this frees.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
@@ -139,7 +142,8 @@ export class Presence {
       const replies = others.map(async ({ name }) => {
         const reply = await context.statusOf(name, 'brief');
         const generation = reply?.generation ?? 0;
-        // A host that has listed us without interruption cannot have taken part in a claim that excluded us.
+        // If the replying host has the same list of hosts as we do, unchanged since our last renewal, it has listed us
+        // all the time. So it cannot have taken part in a claim that excluded us.
         const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
         if (isUnchanged && reply.isServing) this.observe(generation);
         else this.learn(generation);

@@ -22,7 +22,10 @@ export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as cons
 export class Receiver {
   readonly host: Host;
   condition: number = CONDITION.good;
-  /** Copies that wait for their handoff. Copies in doubt do not need the receiver to be ready. */
+  /**
+   * Copies that wait for their handoff. Those that another host may have replaced (copies in doubt) are in
+   * `doubtQueue`, and are sent even if the receiver is not ready.
+   */
   queue: Copy[] = [];
   doubtQueue: Copy[] = [];
   running = 0;

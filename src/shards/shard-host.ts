@@ -147,8 +147,8 @@ export class ShardHost {
   }
 
   /**
-   * The time that puts this host last in the order of hosts. A host whose clock is behind must not appear older than
-   * the hosts that it knows.
+   * A timestamp that ranks this host behind all known hosts (see queuedAt()). It is the current time, raised if
+   * necessary, so that a host whose clock is behind does not appear older than the others.
    */
   get #endOfQueue(): number {
     const { clock, hosts } = this.#context;
@@ -249,9 +249,9 @@ export class ShardHost {
   }
 
   /**
-   * True for a stand-in: a copy that this host created empty while the shard's target was absent. It counts as one once
-   * the target is back, because the target probably has the original. A stand-in answers no more calls, since their
-   * effects would conflict with the original.
+   * True for a stand-in: a copy that this host created empty while the shard's target was absent, and whose target is
+   * now back. The target probably has the original. So a stand-in answers no more calls, whose effects would conflict
+   * with the original.
    *
    * There is one exception. With a store, calls cannot conflict, so the copy keeps answering while its handoff waits
    * for running calls. Those calls may need to make nested calls to it.

@@ -22,8 +22,8 @@ export class Takeover {
 
   /**
    * True when the claim of this shard must wait for a silent host. A handoff may have moved any shard to that host, so
-   * the wait applies to all shards without an owner. The exception is a shard whose former target is known to have
-   * crashed or left.
+   * the wait applies to all shards without an owner. The exception is a shard whose target, at the time that host fell
+   * silent, was a host that is known to have crashed or left.
    */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));

@@ -26,7 +26,8 @@ export interface EngineConfig extends TuningValues {
   /** Must be unique in the cluster, because it is the key of the member table. 1 to 512 bytes of UTF-8. */
   readonly name: string;
   /**
-   * The address at which others reach us. The IP has 4 or 16 bytes, and always the same form (protocol §9.1).
+   * The address at which others reach us. The IP has 4 or 16 bytes. An IPv4 address can be written either way, and a
+   * member must always use the same form (protocol §9.1).
    */
   readonly address: Address;
   /** Our metadata, at most 512 bytes. Default none. */

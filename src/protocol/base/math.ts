@@ -36,7 +36,7 @@ export function transmitLimit(mult: number, n: number): number {
   return Math.max(retransmitLimit(mult, n), Math.ceil(Math.log(Math.max(1, n)) + 7));
 }
 
-/** The last result of nodeScale(). Clusters seldom change their size between two suspicions. */
+/** Caches the last result of nodeScale(), because a cluster's size seldom changes between two suspicions. */
 const scaled = { n: 0, scale: 0 };
 
 /** trunc(1000 x max(1, log10 n)), exact when log10 n is an integer. */

@@ -10,7 +10,8 @@ const STREAM_ACKS = 5;
 /** A reachable member is probed at least once in this many protocol periods, except in about 1 of 3,000 cases. */
 const UNPROBED_PERIODS = 8;
 /**
- * The minimum length of the window of UNPROBED_PERIODS, ms. Other members may have longer protocol periods than ours.
+ * We wait for a probe for UNPROBED_PERIODS of our own protocol periods, but at least this long, ms. The minimum is
+ * needed because other members may have longer periods than we do.
  */
 const UNPROBED_MS_MIN = 8000;
 
@@ -57,8 +58,9 @@ export class Reachability {
   }
 
   /**
-   * Call this when a probe of ours was answered by packet, with an ack or an indirect prober's nack. Members that have
-   * forgotten us answer to the source address.
+   * Call this when a probe of ours was answered by packet, with an ack or an indirect prober's nack. This shows that
+   * UDP works, but not that our advertised address is right: a member that has forgotten us answers to the source
+   * address of our packet.
    */
   onPacketAck(): void {
     this.#heardMs = this.#timers.nowMs;

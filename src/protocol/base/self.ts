@@ -14,7 +14,10 @@ export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
 }
 
-/** The ability bits that a member with this configuration announces together with its layer bits. */
+/**
+ * The bits for optional features (WATCH_BIT, REPAIR_BIT, START_BIT) that a member with this configuration supports. It
+ * announces them together with the bits of its layers.
+ */
 export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineConfig): number {
   const ring = ringIntervalMs > 0 ? WATCH_BIT | (urgentNews ? REPAIR_BIT : 0) : 0;
   return ring | (startedMs === 0 ? 0 : START_BIT);
@@ -108,8 +111,8 @@ export class Self {
   }
 
   /**
-   * Sets some bits and increments the sequence, so that others replace our previous capability flags. The sequence
-   * skips 0 when it wraps.
+   * Replaces the capability flags in `mask` with `bits`. It also increments the sequence number in the high bits of
+   * `ext`, which tells other members that these flags are newer. That number skips 0 when it wraps.
    */
   #set(mask: number, bits: number): void {
     const sequence = ((this.ext >>> EXT.sequenceShift) + 1) & 0xffffff;

@@ -3,7 +3,10 @@ import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
 
 /** Names of REJECT, by code. */
 export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);
-/** One more reason for a rejection. It is not a REJECT code, because the codec does not look at addresses. */
+/**
+ * The reason under which a message from a non-member's address is counted in `rejected`. Unlike the other reasons it is
+ * not a REJECT code, because the codec does not look at addresses.
+ */
 const NOT_MEMBER = 'notMember';
 
 /** Upper bounds of the buckets of the round-trip histogram. One more bucket counts all longer round trips. */
@@ -31,8 +34,8 @@ export interface EngineStats {
   /** Bytes of the datagrams sent. */
   bytesSent: number;
   /**
-   * Dropped datagrams and stream bodies, and single records dropped for `collision`, by the name of the
-   * reason (REJECT).
+   * Counts dropped datagrams and stream bodies by the name of the reason (REJECT). The reason `collision` counts single
+   * records instead.
    */
   readonly rejected: Record<string, number>;
   /**
@@ -123,7 +126,7 @@ export interface EngineStats {
   accusationsChecked: number;
   /** Those among `accusationsChecked` in which the accused member answered. */
   accusationsAnswered: number;
-  /** Packets and state exchanges with a ring neighbour whose member list differed. */
+  /** Repair attempts, by packet or by state exchange, with a ring neighbour whose member list differed from ours. */
   repairs: number;
   /** Dead or left members that were removed from the member table. */
   membersReaped: number;

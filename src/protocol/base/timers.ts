@@ -44,7 +44,7 @@ export const TIMER = {
   layer: 22,
   /** The next round of gossip for messages of layers. */
   layerGossip: 23,
-  /** Send updates to the other zones, or end the pause after them. */
+  /** Send the waiting updates to the other zones. If none are waiting, the pause between two such packets ends. */
   zoneUpdates: 24,
   /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
   addressValidation: 25,
@@ -239,7 +239,10 @@ export class Timers {
     for (let i = (this.#heapSize >> 1) - 1; i >= 0; i--) this.#sink(i, heap[i] as number);
   }
 
-  /** Moves the places in [first, end) that are not cancelled to the start. Returns their number. */
+  /**
+   * Moves the timers in places[first, end) to the start of the array, and releases the cancelled ones. Returns the
+   * number of timers that remain.
+   */
   #keepWaiting(places: number[], first: number, end: number): number {
     let kept = 0;
     for (let i = first; i < end; i++) {

@@ -4,9 +4,12 @@ import type { StreamAnswer } from './types.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Runs `work` for one turn, or to its end when the driver may not defer. `advance` is called with the time of each
- * later turn. After `work` has yielded, the content of shared kernels may have changed, and the current time is
- * Timers.nowMs.
+ * Runs `work`, a generator that yields between turns of the event loop. With `mayDefer` it runs only until the next
+ * yield, and the answer's `rest` resumes it. Otherwise it runs to its end. `advance` is called with the current time
+ * before each resumption.
+ *
+ * After a yield, `work` must read the time from Timers.nowMs, and must expect that other code has changed the content
+ * of the shared kernels.
  */
 export function answerOf(
   work: SlicedTask<StreamAnswer>,

@@ -99,8 +99,8 @@ export interface Transmit {
 
 /**
  * Selects which version of our state to send. 'exchange' is for a regular push/pull, and 'join' is for a join. 'crowd'
- * is for a member that joins in a join burst, and omits the other joiners. A driver that may defer work builds it over
- * several turns with GossipEngine.draftState().
+ * is for a member that joins in a join burst, and omits the other joiners. A driver that can spread work over several
+ * turns builds the state with GossipEngine.draftState().
  */
 export type WantedState = 'exchange' | 'join' | 'crowd';
 
@@ -119,14 +119,14 @@ export interface StreamRequest {
    */
   readonly bytes: Uint8Array;
   /**
-   * Replaces `bytes` (which are then empty) for a driver that may defer work. The driver runs this job, passes its
-   * result to sealStream(), and writes what that returns.
+   * A compression job, set only if the driver passed `mayDefer` to pollStream(). `bytes` is then empty. The driver runs
+   * the job, passes its result to sealStream(), and writes what that returns.
    */
   readonly pack?: PackJob | undefined;
-  /** Replaces both `bytes` and `pack` for a driver that may defer work. The driver writes our whole state. */
+  /** Set instead of `bytes` and `pack` when the driver should write our whole state. This requires `mayDefer`. */
   readonly state?: WantedState | undefined;
   /**
-   * Preparatory steps that a driver that may defer work runs in separate turns. Reading `bytes` then takes less time.
+   * Work that prepares `bytes`. A driver can run its steps in separate turns, so that reading `bytes` takes less time.
    */
   readonly preparation?: Iterator<undefined> | undefined;
   /** @internal Set when a link to this member may carry the message instead. */

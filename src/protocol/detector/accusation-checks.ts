@@ -69,8 +69,9 @@ export class AccusationChecks {
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
     const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
-    // In a mass failure, a dead declaration is checked at each hop. The accuser has already allowed for announced
-    // pauses, so the check does not wait for them again.
+    // `extraMs` allows for the member's distance and its announced pauses. In a mass failure (another accused has just
+    // been silent), allow only for distance. The accuser has already waited out the pauses, and every member that
+    // forwards the declaration would wait for them again.
     return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
 
@@ -155,8 +156,9 @@ export class AccusationChecks {
   }
 
   /**
-   * Starts a majority poll if we are a relay and the accused is in our zone. A won poll lets us forward the dead
-   * declaration as confirmed. Without that, every member of the other zones would check it over the WAN.
+   * Starts a majority poll if we are a relay, and the check is for a single credible accusation of a member in our
+   * zone. A won poll lets us forward the dead declaration as confirmed. Otherwise every member of the other zones would
+   * check it over the WAN.
    */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;

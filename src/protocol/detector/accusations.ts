@@ -47,8 +47,8 @@ export class Accusations implements AccusationScreen {
       const slot = this.#accused();
       if (slot < 0) continue;
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {
-        // A leave is not an accusation. But a leave from an unknown address may be forged, so we notify the member,
-        // which can then refute it.
+        // A dead message from the member itself is a leave, not an accusation. But a leave from an unknown address may
+        // be forged, so we notify the member, which can then refute it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
       } else if (this.#needsCheck(slot, isFromMember)) {
         const claim = kind === MESSAGE.suspect ? 'suspect' : isFromMember ? 'credible' : 'dead';
@@ -68,8 +68,8 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Check a reported death even if we already suspect the member. If the member looked spoofed, our own suspicion
-        // would take long to expire.
+        // Check a reported death even if we already suspect the member. Our own suspicion may take long to expire,
+        // namely if the member looked spoofed when it began (see UnverifiedMembers).
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
@@ -118,7 +118,8 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
-      // We have won our own majority poll, so we will soon send a confirmed declaration, which nobody has to check.
+      // Drop an unconfirmed accusation if our own majority poll about this member is won. We will then soon send a
+      // confirmed declaration, which nobody has to check.
       if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };

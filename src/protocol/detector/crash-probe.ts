@@ -54,7 +54,8 @@ export class CrashProbe extends Ping<ProbeParts> {
     const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
     if (!this.isCurrent(STATUS.suspect)) this.end('outdated');
     else if (isOver && !hasCrashed) this.end('timeout');
-    // Wait for the majority poll, because without a majority every member would have to check the declaration.
+    // Unless the time is over, declare the crash only after the majority poll (if any) is won. Without a majority,
+    // every member would have to check the declaration.
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
       this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);

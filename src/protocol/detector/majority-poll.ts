@@ -77,8 +77,8 @@ export class MajorityPoll {
   readonly #probers: Probers;
   readonly #half: number;
   /**
-   * The recent peak size of the cluster divided by its live members. We can poll only live members, so this factor
-   * counts the failed ones as silent voters, in proportion to the sample.
+   * The recent peak size of the cluster divided by the number of live members. Failed members must count as silent
+   * voters, but only live members can be polled. This factor scales the sample up to include the failed ones.
    */
   readonly #weight: number;
   /** The pings that we have asked the probers to send, in the order of the probers. */
@@ -122,7 +122,10 @@ export class MajorityPoll {
     return this.isWon ? Math.max(0, (this.#ackEndMs ?? 0) - this.#port.context.timers.nowMs) : 0;
   }
 
-  /** True while a sample of a large cluster may still be won. */
+  /**
+   * True while a poll that covers only a sample of a large cluster is open and can still be won. Winning requires that
+   * more than half of the members are live (`#weight` < 2).
+   */
   get isUndecided(): boolean {
     return this.#probers.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';
   }
@@ -135,8 +138,8 @@ export class MajorityPoll {
   /**
    * Asks the probers that have not answered. Call it only when also sending a packet to the accused.
    *
-   * Late answers are a sign of overload, so it avoids adding load. Until the first answer arrives, it repeats only a
-   * few requests. While late answers are still arriving, it sends nothing.
+   * Late answers are a sign of overload, so this method avoids adding load. Until the first answer arrives, it repeats
+   * only a few requests. While late answers are still arriving, it sends nothing.
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;

@@ -56,7 +56,7 @@ export function indirectNackMs(context: Context, slot: number): number {
   );
 }
 
-/** How long a process at another address has to answer a ping for our name, ms. */
+/** When our name is reported at another address, we ping that address. This is the timeout of that ping, ms. */
 export const nameAnswerMs = ({ config, self }: Context): number => (self.isFast ? 450 : 2 * config.probeTimeoutMs);
 
 /** The time until an update has reached all members, ms. */

@@ -72,7 +72,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   override onNack(nowMs: number): void {
     this.port.context.reachability.onPacketAck();
-    // This stage only waits for a sign that the fault is not ours, and the first nack is such a sign.
+    // The stage `repeated` only waits for a sign that the fault is not ours. The first nack is such a sign.
     if (++this.#nacks === 1 && this.stage === 'repeated') this.endAt(nowMs);
   }
 
@@ -156,7 +156,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /**
    * True when this member may be one of several consecutive failed members on the ring, which we probe concurrently. We
-   * assume so when any running ring probe, including this one, was skipped or is being repeated.
+   * assume so when any running ring probe, including this one, has `isSkipped` set or is in the stage `repeated`.
    */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
@@ -209,15 +209,16 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * Ends the probe without a verdict. Either the fault is probably ours, or the member is unverified and the probers do
-   * not know it.
+   * Ends the probe without a verdict. Either the fault is probably ours, or the probers do not know the member. The
+   * latter can happen with an unverified member, which is one that we know only from others.
    */
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
-    // Ping over a stream in two cases. The first is an unverified member: if UDP was blocked from the start, no member
-    // could be verified, and all would look spoofed. The second is doubt about our own reachability. Round-robin
-    // probing alone would need half a minute to detect blocked UDP, because a bad health score slows it down.
+    // Ping over a stream to find out whether UDP is blocked, in two cases. First, when the member is unverified: if UDP
+    // was blocked from the start, no member could be verified, and all would look spoofed. Second, when our own
+    // reachability is in doubt: round-robin probes would need half a minute to settle that, because a bad health score
+    // slows them down.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;

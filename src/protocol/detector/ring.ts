@@ -88,7 +88,7 @@ export class Ring {
     this.start(nowMs);
   }
 
-  /** Gives the heartbeat offload our current heartbeat and predecessor. */
+  /** Passes our current heartbeat and predecessor to the HeartbeatOffload, which repeats it without the engine. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
@@ -160,8 +160,8 @@ export class Ring {
   }
 
   /**
-   * True when a probed member shows signs of life: its heartbeats are not missing, or one has arrived late, or it
-   * answers only over streams.
+   * True when a probed member shows signs of life. That is the case when its heartbeats arrive on time, when one has
+   * arrived late, or when it has recently answered a probe only over a stream.
    */
   hasHeartbeats(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
@@ -205,7 +205,7 @@ export class Ring {
     this.#scheduleNext(nowMs);
   }
 
-  /** After its probe, a skipped member may be our successor again. */
+  /** Makes a member our successor again, if it is still the nearest. The ring had skipped it while it was probed. */
   watchAgain(nowMs: number, slot: number): void {
     if (!this.#isStale && this.#consider(slot)) this.#heardMs = nowMs;
   }
@@ -240,7 +240,7 @@ export class Ring {
     this.forgetHeartbeats();
   }
 
-  /** Scans all members for our neighbours. When a member is gone, only its two neighbours need this scan. */
+  /** Scans all members for our neighbours. When a member dies or leaves, only its two neighbours have to scan. */
   findNeighbours(): void {
     this.forgetNeighbours();
     this.#isStale = false;
@@ -277,7 +277,10 @@ export class Ring {
     return this.#parts.investigations.get('ringProbe', slot)?.isSkipped !== true;
   }
 
-  /** True when a member still waits for the list of a join burst, and therefore sends us no heartbeats yet. */
+  /**
+   * True when a member sends us no heartbeats yet, because it is still waiting for the join list (see JoinLists) that
+   * would tell it about us.
+   */
   #awaitsList(nowMs: number, member: Neighbour): boolean {
     return this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(member);
   }

@@ -57,7 +57,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     // Include the suspicion in the ping, so that the suspect can refute at once (Lifeguard's buddy system).
     if (members.status(slot) === STATUS.suspect) this.sendAlone('suspect');
     else if (members.takeDispute(slot)) this.sendAlone('alive');
-    // Each piggybacked update uses up one of its transmits, so add none for a member that probably does not exist.
+    // Piggyback no updates if the member is likely spoofed (see UnverifiedMembers). Each update is transmitted a
+    // limited number of times, and this transmission would be wasted.
     else this.send(!unverified.isLikelySpoofed(slot));
   }
 
@@ -160,7 +161,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   #askOthers(nowMs: number): void {
     const { config, kernels, members, scope, unverified } = this.port.context;
     if (!this.isSameProcess) return;
-    // The address of a member that probably does not exist may belong to somebody else. It gets two packets at most.
+    // If the member is likely spoofed, its address may belong to an uninvolved third party. So repeat the ping once,
+    // and ask no indirect probers. A probe that the program has requested (`#request`) is exempt.
     if (unverified.isLikelySpoofed(this.slot) && this.#request === 0) {
       this.send(false);
       return;

@@ -58,15 +58,15 @@ export class RoundRobin {
     this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
     if (awaited >= 0) return;
     if (isIdle) this.#idle(nowMs);
-    // There is nobody to probe, but at the end of the probe list old dead members are removed.
+    // There is nobody to probe. Call nextProbe() anyway, because it also removes old dead members.
     else if (!members.hasTargets) membership.nextProbe(nowMs);
     else {
       if (unverified.isFlooded) {
         stats.waryPeriods++;
         this.#probeUnverified(nowMs);
       }
-      // Allow one step along the probe list for each running probe, and one for the end of the list. Otherwise a
-      // cluster of two would skip every second period.
+      // Let nextProbe() take enough steps to skip each member that is already being probed, and to wrap around at the
+      // end of the probe list. Otherwise a cluster of two would probe only in every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
       // Occasionally probe our predecessor, so that its failure detection does not depend on heartbeats alone. Its
       // heartbeats go only to its own predecessor, which may be faulty. Also, an on-path attacker can replay the
@@ -115,14 +115,17 @@ export class RoundRobin {
         pace.resume(nowMs);
         return;
       }
-      // Two other members watch this member, and nobody has accused it. So it exists, although we may never have heard
-      // from it.
+      // This member's two ring neighbours watch it, and nobody has accused it. So it exists, even if we have never
+      // heard from it ourselves.
       if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
     }
     this.#probeOnce(this.ring.predecessor);
   }
 
-  /** Probes unverified members. Most of them do not answer, so they are probed outside the round-robin order. */
+  /**
+   * Probes members that we know only from others. It runs while most such members do not answer (see
+   * UnverifiedMembers), and so are left out of the round-robin order.
+   */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;
     const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);

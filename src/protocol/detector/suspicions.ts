@@ -17,7 +17,10 @@ import { allowanceMs, policyOf } from './policies.ts';
 import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs } from './timing.ts';
 import { type EventOf, SUSPICION } from './transitions.ts';
 
-/** Flap damping begins when at least this many failed members are back. */
+/**
+ * Flap damping makes suspicions last longer for a while, as is needed when a partition heals. It begins when many
+ * members have recently refuted their death, and this is the minimum number of such members.
+ */
 const RETURNS_MIN = 3;
 
 /** Runs the suspicions of an engine through the stages of SUSPICION (protocol §12). */
@@ -85,8 +88,8 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // Use a fixed duration for a member that is probably spoofed. Such members are so numerous that other members would
-    // not confirm the suspicion, so it would last for the maximum time.
+    // Use a fixed duration if the member is likely spoofed (see UnverifiedMembers). There are then so many suspects
+    // that no other member would confirm this suspicion, so it would last for the maximum time.
     const fixedMs = unverified.isLikelySpoofed(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
@@ -126,7 +129,10 @@ export class Suspicions implements SuspicionTimers {
     return running.suspicion;
   }
 
-  /** Sends a corroborated suspicion to the suspect again. For any other suspicion, checks the suspect. */
+  /**
+   * Handles a suspicion's periodic timer. If the suspicion is ours and needs no confirmations, reminds the suspect of
+   * it. Otherwise checks whether the suspect answers us.
+   */
   onStep(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
     const running = this.#running(slot);
     if (running?.suspicion.remindToken !== token) return;
@@ -179,8 +185,8 @@ export class Suspicions implements SuspicionTimers {
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // After a lost poll, many slice leaders have probably failed too. So notify the probers that have answered, which
-    // are known to be alive.
+    // If the poll was lost, many members have failed, probably including the slice leaders that would forward this
+    // declaration. So also send it to the probers that have answered, which are known to be alive.
     if (evidence === 0) poll?.announce();
   }
 
@@ -200,7 +206,8 @@ export class Suspicions implements SuspicionTimers {
   #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     const { config } = this.#context;
     if (suspicion.isPostponed) return false;
-    // A short delay matters only if the poll lacks votes and #awaitsVotes() will not wait for them.
+    // A timer that is only slightly late justifies a deferral only if the poll still lacks votes, and #awaitsVotes()
+    // will not wait for them.
     const lacksVotes = poll?.isWon === false && !poll.isUndecided;
     return lateMs > config.probeTimeoutMs || (lacksVotes && isLateOnRing(config, lateMs));
   }

@@ -15,7 +15,7 @@ export const roundRobinProbeMs = (config: Config, score: number): number =>
 /** If any packet has arrived within this time, we consider our network connection lossy, not dead. */
 export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalMs;
 
-/** How late a heartbeat may be. It follows the usual lateness, within bounds. */
+/** How late a heartbeat may be. This is the usual lateness of heartbeats, `usualMs`, clamped to a range. */
 export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
   Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
 
@@ -73,7 +73,7 @@ export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(c
  */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
-/** True while the vote of a member of another zone may still be on its way, so that it is not asked again. */
+/** True while a poll's request to a member of another zone is too recent to repeat: the vote may be on its way. */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
 
 /** How long to wait for further votes after a vote that took `tookMs`. Zero or negative if that vote was on time. */
@@ -98,7 +98,8 @@ export const SIZE_KEPT_MS = 3_600_000;
 export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 
 /**
- * Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to their load.
+ * The duration of flap damping, during which suspicions and checks take longer. It starts when failed members return:
+ * members are busiest when a partition heals, and each false death adds to their load.
  */
 export const DAMPED_MS = 10_000;
 
@@ -106,9 +107,9 @@ export const DAMPED_MS = 10_000;
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * How long we check an accusation of a ring member. In a mass failure no accuser wins its majority poll, so a dead
- * declaration is checked again at each hop, which delays it. To limit that delay, the check of a credible accusation is
- * short if another accused member has just failed to answer us.
+ * How long we check an accusation of a ring member. In a mass failure no accuser wins its majority poll, so each member
+ * that forwards a dead declaration checks it first, which delays it. To limit that delay, the check is short if a live
+ * member has sent the declaration (`isCredible`) and another accused member has just failed to answer us.
  */
 export function ringCheckMs(
   config: Config,
@@ -130,7 +131,7 @@ export const PAUSE_MS = 400;
 /** The extra time for which a member may be silent, indexed by the 2-bit pause level that it announces. */
 export const PAUSE_ALLOWANCES_MS = [0, 1000, 2500, 6000] as const;
 
-/** The lowest level that covers a pause with a quarter to spare. */
+/** Returns the lowest pause level that tolerates a pause of `pauseMs` plus 25 %, or else the highest level. */
 export function pauseLevel(pauseMs: number): number {
   const level = PAUSE_ALLOWANCES_MS.findIndex((allowanceMs) => PAUSE_MS + allowanceMs >= 1.25 * pauseMs);
   return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;

@@ -9,10 +9,12 @@ import type { Context } from '../table/context.ts';
 const RECENT_MS = 20_000;
 
 /**
- * Decides which deaths a CatchUp resends. The last RECENT_MS are not always enough: in a mass failure, an overloaded
- * cluster may need longer than that to declare a slice leader dead. That leader's slice would then learn of the first
- * deaths only by a state exchange, and each member would have to check them. So the whole mass failure counts as
- * recent. Deaths belong to one mass failure when they are at most COUNTED_MS apart.
+ * Decides which deaths a CatchUp resends. These are the deaths of the last RECENT_MS, and all deaths of an ongoing mass
+ * failure. Deaths belong to one mass failure when they are at most COUNTED_MS apart.
+ *
+ * RECENT_MS alone is not enough, because an overloaded cluster may need longer to declare a slice leader dead (see
+ * SliceLeaders). The members of that slice would then learn of the first deaths only by a state exchange, and each of
+ * them would have to check those deaths.
  */
 export class RecentDeaths {
   #firstMs = LONG_AGO_MS;

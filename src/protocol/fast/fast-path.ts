@@ -18,7 +18,7 @@ export interface FastPathParts {
   readonly context: Context;
   readonly outbox: Outbox;
   readonly queue: UpdateQueue;
-  /** The leader of our slice has changed, or has new metadata. */
+  /** Called when the leader of our slice (see SliceLeaders) has changed, or has new metadata. */
   readonly onLeader: (slot: number) => void;
   /** Plans several state exchanges, the first after one to two times `delayMs`. */
   planExchanges(nowMs: number, delayMs: number): void;
@@ -38,7 +38,7 @@ export class FastPath implements UrgentPath {
   readonly #twoHop: TwoHop;
   readonly #joins = new RecentCount();
   readonly #gone = new RecentCount();
-  /** Until this time the state exchanges for the present join burst are already planned. */
+  /** State exchanges are already planned for the current join burst, so no more are planned until this time. */
   #plannedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: FastPathParts) {

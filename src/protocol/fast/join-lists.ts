@@ -5,8 +5,9 @@ import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
- * A round sends the join list once nobody has joined for this long, ms. On a busy machine joins come in batches, so the
- * wait grows to three times the longest gap between two joins, up to QUIET_MS_MAX.
+ * A join list is sent to its receivers in a "round". A round begins once nobody has joined for this long, ms. On a busy
+ * machine joins come in batches, so the wait grows to three times the longest gap between two joins, up to
+ * QUIET_MS_MAX.
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
@@ -31,7 +32,10 @@ const PAUSE_MS = 20;
  * list could trigger a round.
  */
 export const REPEAT_MS = 500;
-/** Maximum number of members that are sent a list concurrently; fewer when the lists have many rows. */
+/**
+ * A list is sent to at most AT_ONCE members concurrently. A long list goes to fewer, so that about ROWS_AT_ONCE rows
+ * are in transit.
+ */
 const AT_ONCE = 8;
 const ROWS_AT_ONCE = 8192;
 

@@ -1,8 +1,14 @@
 import { LONG_AGO_MS } from '../base/timers.ts';
 
-/** A digest that keeps changing is repaired once it has differed from the successor's for this long, ms. */
+/**
+ * While our digest keeps changing, a difference from the successor's digest may be temporary. It is repaired anyway
+ * once it has lasted this long, ms.
+ */
 export const UNSETTLED_MS = 1000;
-/** The pause between two state exchanges, ms. It doubles while they do not help, for example because of a filter. */
+/**
+ * The pause between two state exchanges, ms. It doubles while the exchanges do not remove the difference, for example
+ * because a filter refuses a member on one side.
+ */
 const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
 
 /** Compares one of our digests with our successor's, and distinguishes a missed change from one that is in flight. */

@@ -14,7 +14,7 @@ import { Shedding } from '../table/shedding.ts';
 import { Mismatch, UNSETTLED_MS } from './mismatch.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
-/** Time for an update to reach both neighbours, ms. Until then different digests mean nothing. */
+/** The time that an update needs to reach us and our neighbour, ms. Until then, our digests may differ. */
 export const SETTLE_MS = 50;
 /** Changes that are at most this old are repaired with packets, ms. */
 const RECENT_MS = 2000;
@@ -55,7 +55,7 @@ export class RingRepair {
   #refutations = 0;
   /** The comparison state of each checksum, by checksum id. */
   #shared: Map<number, Mismatch> | undefined;
-  /** Our digest of states when the last tick was scheduled. */
+  /** The table's `stateDigest` when we last looked at it, to detect a change. */
   #noted = 0;
   /** True while our heartbeat may have outdated digests. */
   #hasChanged = false;
@@ -98,8 +98,8 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // The successor's heartbeat shows a change only after SETTLE_MS. Wait twice as long, because our leader delays an
-      // update that closely follows another.
+      // The successor's heartbeat shows a change only after SETTLE_MS. Wait twice as long before comparing, because a
+      // slice leader delays an update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
@@ -182,7 +182,10 @@ export class RingRepair {
     return found;
   }
 
-  /** Our digest of the members, of the kind that another member has sent. */
+  /**
+   * Returns our digest that is comparable with one that another member has sent. A heartbeat with checksums carries the
+   * `stateDigest`, and one without them the `nameDigest`.
+   */
   #digestLike({ checksums }: Digests): number {
     return checksums ? this.#context.members.stateDigest : this.#context.members.nameDigest;
   }
@@ -192,10 +195,10 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Do not exchange state in a mixed cluster, because updates about members outside the ring arrive there by gossip.
-    // Do not exchange it while we are flooded with spoofed members either, because that would spread them. The
-    // exception is after we have refuted an accusation: we may have been partitioned, and then real members look
-    // spoofed too.
+    // Do not exchange state in a mixed cluster (see SliceLeaders.isMixed), where the missing updates may still arrive
+    // by gossip. Do not exchange it while our table is flooded with spoofed members either, because that would spread
+    // them. But ignore the flood if we have refuted an accusation since the last exchange: we may have been
+    // partitioned, which makes real members look spoofed too.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&
@@ -217,7 +220,8 @@ export class RingRepair {
     const { members, stats } = this.#context;
     const before = members.stateDigest;
     this.#refutations = stats.refutations;
-    // Allow the next exchange soon: the peer may fail during this exchange, which then lasts until its timeout.
+    // Allow the next exchange after UNSETTLED_MS, even if this one has not ended by then. If the peer fails meanwhile,
+    // this exchange ends only at its timeout.
     this.#list.exchangeMs = nowMs + UNSETTLED_MS;
     this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
       this.#list.pause(atMs, members.stateDigest !== before),
@@ -225,8 +229,8 @@ export class RingRepair {
   }
 
   /**
-   * Repairs a differing checksum. If the successor does not have that state at all, the layer compares it with another
-   * member after each change.
+   * Reports a differing checksum to the layers, which repair the state behind it. If the successor does not have that
+   * state at all, the layer compares it with another member after each change.
    */
   #repairShared(nowMs: number, id: number, mismatch: Mismatch): void {
     if (nowMs < mismatch.exchangeMs && !mismatch.hasChanged) return;

@@ -16,8 +16,9 @@ interface Leader {
 }
 
 /**
- * Divides the members into about sqrt(n) slices by a hash of their names (protocol §24.4). The first living
- * member of each slice is its leader. There is no election: each member reads the leaders from its own table.
+ * Divides the members into about sqrt(n) groups, called slices, by a hash of their names (protocol §24.4). That hash is
+ * the member's rank, and the living member with the lowest rank in a slice is its leader. A leader forwards urgent
+ * updates to its slice. There is no election: each member reads the leaders from its own table.
  */
 export class SliceLeaders {
   /** True when we led our slice at the last update(). */
@@ -34,7 +35,10 @@ export class SliceLeaders {
   /** Number of members at the last search, and how many of them run another profile. */
   #searchedCount = 0;
   #plainCount = 0;
-  /** A living member whose updates the ring does not repair, -1 = none. */
+  /**
+   * The slot of one living member that depends on gossip, because the ring does not repair the updates that it misses.
+   * -1 = there is none.
+   */
   #legacySlot = -1;
   /** The leader of each slice, computed once we have an update of our own to send. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
@@ -46,9 +50,9 @@ export class SliceLeaders {
   }
 
   /**
-   * True when more than a few members run another profile. Such members get updates only by gossip. This is false while
-   * all live members are repaired on the ring: a mixed cluster disables repair by state exchange, which is safe only
-   * while updates are gossiped.
+   * True when more than a few members run another profile, and so get updates only by gossip. In such a mixed cluster,
+   * RingRepair does not exchange state, which is safe only while updates are gossiped. So this is false while
+   * `areAllRepaired` is true, because updates then depend on that repair and not on gossip.
    */
   get isMixed(): boolean {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
@@ -270,8 +274,8 @@ function isEligible({ members, scope }: Context, slot: number): boolean {
 }
 
 /**
- * The number of slices is a power of two near the square root of the members. So members with slightly
- * different counts agree on it.
+ * Returns log2 of the number of slices. That number is a power of two near the square root of the member count, so that
+ * members with slightly different counts agree on it.
  */
 export function sliceBits(members: number): number {
   let bits = 0;

@@ -6,7 +6,10 @@ import type { Context } from '../table/context.ts';
 import { CatchUp, RecentDeaths } from './catch-up.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
-/** Pause between two packets of a leader to its slice, ms. Failures in the meantime are sent together. */
+/**
+ * The pause between two packets of a leader to its slice (see SliceLeaders), ms. Updates that arrive meanwhile are sent
+ * together.
+ */
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
 const PAUSE_MAX_MS = 64;
@@ -84,8 +87,8 @@ export class TwoHop {
   /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
   prepare(): void {
     this.#leaders.findFollowers();
-    // If no updates are queued, the leader of the next slice can have changed only through a join. No leader has died,
-    // so no catch-up is needed.
+    // If no updates are queued, no leader has died, so the next slice can have a new leader only through a join. That
+    // needs no catch-up, so record the new leader here, before #catchUp() notices the change.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 

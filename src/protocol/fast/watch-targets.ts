@@ -7,7 +7,10 @@ import { encodeHeartbeat } from '../detector/heartbeats.ts';
 import type { ProbeParts } from '../detector/parts.ts';
 import type { Ring } from '../detector/ring.ts';
 
-/** Selects the target of the driver's watch connection: our successor, if it accepts one (protocol §24.10). */
+/**
+ * Selects the target of the driver's watch connection: our ring successor, if it accepts one (protocol §24.10). A watch
+ * connection is a TCP connection that is kept open, so that its closing reveals a crash of the target.
+ */
 export class WatchTargets {
   readonly #parts: ProbeParts;
   readonly #ring: Ring;

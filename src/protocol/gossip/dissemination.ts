@@ -11,7 +11,7 @@ import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
 
-/** How many times we transmit the death of a member that probably never existed. */
+/** How many times we transmit the death of a member that is likely spoofed (see UnverifiedMembers). */
 const LIKELY_SPOOFED_TRANSMITS = 3;
 
 const runChange = new ChangeView();
@@ -53,8 +53,8 @@ export class Dissemination {
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
-    // Do not pass on members that may not exist. A member that hears from them directly announces them with
-    // announceMember().
+    // Do not pass on a member that is likely spoofed. If it is real, any node that hears from it directly will announce
+    // it with announceMember().
     if (unverified.isLikelySpoofed(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
     const route = this.#route(urgency);
@@ -105,7 +105,7 @@ export class Dissemination {
     this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
   }
 
-  /** Passes on what we know about a member, if we lead a slice. */
+  /** If we are a slice leader (see SliceLeaders), sends our slice what we know about a member. */
   relayToSlice(slot: number): void {
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
     if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
@@ -187,8 +187,8 @@ export class Dissemination {
   }
 
   /**
-   * How many transmits of an update count as already made. An update about a spoofed member starts with a high count,
-   * so that it is sent after all others.
+   * The transmit count with which an update enters the queue. It is 0 unless the member is likely spoofed. Then it is
+   * high, so that the update is sent after all others, and only LIKELY_SPOOFED_TRANSMITS times.
    */
   #transmitsMade(slot: number): number {
     const { config, scope, unverified } = this.#context;

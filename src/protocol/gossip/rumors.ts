@@ -94,7 +94,7 @@ export class Rumors {
   receive(record: RecordView, bytes: Uint8Array): { id: string; from: string; payload: Uint8Array } | undefined {
     const { kernels, stats } = this.#context;
     const { dataOffset, dataLength } = record;
-    // The byte before the data is the type byte, also inside a compound.
+    // parseRumor() starts at the message's type byte, which directly precedes the data, even inside a compound.
     const rumor = dataOffset === 0 ? -1 : parseRumor(bytes, dataOffset - 1, dataOffset + dataLength);
     if (typeof rumor === 'number') {
       countReject(stats, REJECT.truncated);

@@ -1,7 +1,6 @@
 /**
- * Remembers the ids of handled rumors in limited memory. It has two generations; when the younger one is
- * full, the older one is deleted. So an id is remembered while at least `capacity` and at most 2 x `capacity`
- * further ids arrive.
+ * Remembers the ids of handled rumors in limited memory. It keeps two generations of ids; when the younger one is full,
+ * the older one is deleted. So an id is forgotten after between `capacity` and 2 x `capacity` further ids.
  */
 export class SeenSet {
   readonly #capacity: number;

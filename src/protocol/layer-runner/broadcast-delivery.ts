@@ -30,7 +30,10 @@ export class BroadcastDelivery {
     return isNew;
   }
 
-  /** Returns false when a message of the batch had already arrived. The others are then passed on one by one. */
+  /**
+   * Delivers a batch of broadcasts. If some of its messages had already arrived, it delivers the others one by one and
+   * returns false.
+   */
   deliverBatch(id: string, from: string, batch: Uint8Array): boolean {
     const all = entriesOf(batch);
     const ids = all.map((_, index) => entryIdOf(id, index));

@@ -95,7 +95,7 @@ export class Layers {
   /** The layers that write to acks, and those that read them. In an idle cluster, every packet is a ping or an ack. */
   readonly #ackWriters: readonly Running[];
   readonly #ackReaders: readonly Running[];
-  /** True when a program's layer reads acks, even without a payload. */
+  /** True when a program's layer reads acks. Such a layer is also called for acks without a payload. */
   readonly #readsBareAcks: boolean;
   /** The last change of each member that changed in this turn. */
   readonly #changed = new Map<string, MemberChange>();
@@ -141,9 +141,9 @@ export class Layers {
   }
 
   /**
-   * Receives a message without its type byte: the id of the layer and the body. `from` is the slot of the sender, -1
-   * when it is not a member. With `isKeepable` it is not copied: nobody may change it, and it must fill most of its
-   * buffer.
+   * Receives a message: the id of the layer and the body, without the type byte. `from` is the slot of the sender, -1
+   * when it is not a member. With `isKeepable` the layer gets the message without a copy. The caller must then never
+   * change it, and the message must take up most of its underlying buffer.
    */
   receive(
     nowMs: number,
@@ -196,8 +196,8 @@ export class Layers {
   }
 
   /**
-   * Reports that a message from wrap() was written to a stream. `done` is called when its sender need not wait any
-   * longer.
+   * Reports that a message from wrap() was written to a stream. The layer calls `done` when the program's send() may
+   * complete.
    */
   written(nowMs: number, slot: number, done: () => void): void {
     const running = this.#running.find(({ layer }) => layer?.written !== undefined);
@@ -291,7 +291,7 @@ export class Layers {
     for (const running of this.#ackReaders) {
       const isPlain = (this.#context.members.ext(slot) & EXT.present) === 0;
       const view = isPlain ? payload : partOf(payload, running.kind.id);
-      // Nearly all acks carry nothing for most of hearsay's own layers.
+      // Skip hearsay's own layers when the ack has no part for them, which is the usual case.
       if (view.length === 0 && running.kind.id < PROGRAM_ID_MIN) continue;
       const part = view.slice();
       const member = this.#refs.at(slot);
@@ -391,7 +391,7 @@ export class Layers {
     const { layer } = running;
     if (layer === undefined) return undefined;
     if (running.kind.limits.ackBytes) this.isAckStale = true;
-    // Do not time hearsay's own layers. On a busy machine a large message may keep them beyond the limit, and if they
+    // Do not time hearsay's own layers. On a busy machine they may exceed the limit for a large message, and if they
     // were stopped, this member would no longer get messages.
     const stopwatch = running.kind.id < PROGRAM_ID_MIN ? undefined : this.#context.config.stopwatch;
     const beganUs = stopwatch?.nowUs() ?? 0;

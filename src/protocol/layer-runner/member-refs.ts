@@ -28,7 +28,10 @@ class Ref implements MemberRef {
   }
 }
 
-/** Keeps one object per process of a member for the layers, so that they can compare members and use them as keys. */
+/**
+ * Keeps one MemberRef per member, so that layers can compare members by identity and use them as keys. A member that
+ * restarts gets a new MemberRef.
+ */
 export class MemberRefs {
   readonly #members: TableView;
   readonly #bySlot = new Map<number, Ref>();

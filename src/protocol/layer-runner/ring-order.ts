@@ -33,8 +33,8 @@ export function ringOrder(members: TableView): RingOrder {
 }
 
 /**
- * The position of a member for layers. Members of one zone are neighbours, so a message that is forwarded by ring
- * interval crosses the link to each zone once.
+ * The position of a member on the ring, as layers see it. The members of a zone have adjacent positions. So a message
+ * that is forwarded to ranges of positions crosses the link to each zone only once.
  */
 export function positionAt(members: TableView, slot: number): number {
   const position = members.ringPosition(slot);

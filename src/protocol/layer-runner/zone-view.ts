@@ -6,7 +6,7 @@ import type { MemberRefs } from './member-refs.ts';
 
 /** What a layer can do about zones. */
 export interface ZoneActions {
-  /** Exchanges the lists of members with the member in this slot. */
+  /** Exchanges member lists with the member in this slot. */
   exchange(slot: number): void;
   /** Declares the member in this slot dead. */
   forget(slot: number): void;

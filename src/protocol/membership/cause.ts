@@ -2,10 +2,11 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 
 /** Where records come from. This decides who announces the members that we learn from them. */
 export const SOURCE = {
-  /** Packets. Other members got them too. We pass on what is new to us, unless the slice leaders do that. */
+  /** Gossip packets. We pass on what is new to us, unless the slice leaders do that (see SliceLeaders). */
   packets: 0,
   /**
-   * Packets from our own zone. What they say about other zones has already been announced in our zone by another relay.
+   * Packets from our own zone. If they carry updates about other zones, another relay has already announced those in
+   * our zone.
    */
   zonePackets: 1,
   /** An exchange in which a few rows differed. We pass them on like those of packets. */

@@ -20,7 +20,10 @@ interface FastMergedParts {
   readonly watcher: TableWatcher;
 }
 
-/** Acts on the changes that the table has merged on the fast path without the engine (protocol §24.12). */
+/**
+ * On the fast path, the member table merges simple updates without the engine, and notes the changes in its journal
+ * (protocol §24.12). This class acts on those changes afterwards.
+ */
 export class FastMergedChanges {
   readonly #parts: FastMergedParts;
 

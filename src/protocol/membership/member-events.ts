@@ -6,7 +6,7 @@ import type { Context } from '../table/context.ts';
 
 const LOGGED = { type: 'logged', count: 1 } as const;
 
-/** A change of the table's list, or an entry of its journal. */
+/** A change of a member. It comes from the table's list of changes, or from an entry of the table's journal. */
 type Change = Pick<ChangeView, 'flags' | 'prevStatus' | 'slot' | 'status'>;
 
 /** Reports changes of members: to the driver, the layers and the statistics. */
@@ -25,7 +25,7 @@ export class MemberEvents {
     const { emit, members, stats } = this.#context;
     if (isGone(prevStatus)) this.#count('join', slot);
     else if (isRestart(flags)) {
-      // The process has restarted before its failure was detected. The program learns of both.
+      // The process has restarted before its failure was detected. Report the crash first, and then the join.
       stats.memberEvents.dead++;
       stats.membersCrashed++;
       if (this.#wanted.dead)
@@ -61,7 +61,7 @@ export class MemberEvents {
       this.#count('leave', slot);
       return;
     }
-    // #count() is inlined here, because V8 is fastest when a property access always uses the same name.
+    // This repeats the code of #count(), so that the counter is accessed by a fixed name, which is faster in V8.
     stats.memberEvents.dead++;
     if ((evidence & EVIDENCE.crashed) !== 0) stats.membersCrashed++;
     noteMemberChange(slot, 'dead');

@@ -22,8 +22,8 @@ import { isGone, isRefutation, isRestart, type MemberEvents } from './member-eve
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
 /**
- * When a list will bring at least this many further changes, one scan of all members afterwards may be cheaper than
- * tracking each change.
+ * When a received member list will cause at least this many further changes, one scan of all members afterwards may be
+ * cheaper than tracking each change.
  */
 const BULK_CHANGES = 64;
 
@@ -50,7 +50,10 @@ export class Membership {
   /** The failure detector sets this field and the next. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
-  /** The runs of slots that the last merge() has added from a list of members. We need not announce these members. */
+  /**
+   * The slots of the members that the last merge() has added from a bulk source (see isBulk()), with one array for each
+   * run of consecutive joins. We need not announce these members.
+   */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;
   readonly #queue: UpdateQueue;
@@ -129,7 +132,8 @@ export class Membership {
     let at = first;
     let changes = 0;
     const end = first + count;
-    // Acting on a change can cause a nested merge, so first queue the updates of the changes that are still listed.
+    // table.merge() overwrites the table's list of changes. This call may be nested in another merge that is still
+    // acting on that list, so first queue the updates that it has marked there.
     this.#queue.relay();
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
@@ -138,8 +142,8 @@ export class Membership {
       changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
       const need = neededSpace(table);
-      // If only the list of changes was full, just retry: it has been emptied by now. Anything else that was full must
-      // grow first.
+      // If only the table's list of changes was full (NEED.out), just retry, because those changes are handled now.
+      // Anything else that was full must grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
       // Evict members only for streams, not for packets, which can bring thousands of spoofed members at once.
@@ -319,8 +323,8 @@ export class Membership {
   }
 
   /**
-   * Acts on the table's list of changes. About `following` more come next from the same source. Returns the
-   * number of changes, without the listed members.
+   * Acts on the table's list of changes. `following` estimates how many more changes will come from the same source.
+   * Returns the number of changes, not counting the joins that #applyListed() has handled.
    */
   #applyChanges(nowMs: number, cause: Cause, codec?: PacketCodec, following = 0): number {
     const { kernels, scope } = this.#context;
@@ -373,8 +377,9 @@ export class Membership {
   }
 
   /**
-   * Counts the members that we learned from a list as joins. Our first list normally does not count. In a join burst it
-   * does, so that we start a repair if the seed through which we joined dies.
+   * Counts the members that we learned from a list towards the rate of joins. The list that we get when we first join
+   * is not counted, unless we join during a join burst. In that case counting it plans state exchanges, which repair
+   * our table if the seed through which we joined dies.
    */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
@@ -393,7 +398,8 @@ export class Membership {
   #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
     if (!this.#urgent.covers(slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
-    // Our zone hears of other zones only from its relays, so a relay treats such an update like its own.
+    // Our zone hears of other zones only from its relays. So a relay treats an update that enters the zone through it
+    // (`isEntry`) like its own.
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
@@ -426,7 +432,8 @@ export class Membership {
         break;
       case CHANGE_KIND.suspect: {
         this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isCorroborated);
-        // This member may not exist, or may be alive, so notify only the suspect.
+        // Do not gossip the suspicion if the member is likely spoofed (see UnverifiedMembers). It may be real and alive
+        // after all, so notify the member itself if the suspicion is ours.
         if (unverified.isLikelySpoofed(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
         } else if (!cause.isCorroborated) this.#passOn(MESSAGE.suspect, record, change, urgency);
@@ -504,7 +511,10 @@ export class Membership {
     this.#updates.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token, received);
   }
 
-  /** Sends our refutation directly to an accuser that may be the only one that waits for it. */
+  /**
+   * Sends our refutation directly to the accuser. In the fast profile a suspicion may be sent to the suspect alone, so
+   * the accuser may be the only member that waits for the refutation.
+   */
   #answerAccuser(name: Uint8Array): void {
     const { members } = this.#context;
     const slot = members.find(name);

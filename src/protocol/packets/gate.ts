@@ -124,12 +124,13 @@ export class Gate {
     const source = record.source() ?? from;
     if (member !== undefined && sameEndpoint(source, member)) return { address: member, isMember: true };
     const address = sameHost(source.ip, from.ip) ? source : from;
-    // Skip the address search when the sender gives an unknown name. In a join burst, most senders do.
+    // If the sender's name is unknown, look its address up only in the cache, and do not scan the table. In a join
+    // burst most senders are unknown, so the scans would be costly.
     const isUnknown = slot < 0 && record.from.length > 0;
     return { address, isMember: (isUnknown ? members.recentSlotAt(address) : members.slotAt(address)) >= 0 };
   }
 
-  /** True when the member of this name, or else any other member, has this address. */
+  /** True when any member has this address. The member called `name` is tried first, which saves a search. */
   isMember(name: Uint8Array, address: Address): boolean {
     const { members } = this.#context;
     const slot = members.find(name);
@@ -142,7 +143,10 @@ export class Gate {
     for (let i = first; i < first + count; i++) this.#filterOne(this.#record.of(codec, i));
   }
 
-  /** False for an accusation by a member that the Scope does not trust with it. */
+  /**
+   * False for an accusation that does not count, because the accuser's zone may not judge the accused (see
+   * Scope.believes()).
+   */
   #isCounted(record: RecordView): boolean {
     const { members, scope } = this.#context;
     const { kind } = record;

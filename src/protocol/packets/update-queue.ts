@@ -19,7 +19,10 @@ export class UpdateQueue {
   #inTop = 0;
   /** The codec with the records that caused the current changes. */
   #records: PacketCodec | undefined;
-  /** Changes whose update is not queued yet are in [#markedFrom, #markedEnd) of the table's list. */
+  /**
+   * The range [#markedFrom, #markedEnd) of the table's list of changes contains all changes that mark() has marked and
+   * relay() has not queued yet.
+   */
   #markedFrom = 0;
   #markedEnd = 0;
   /**
@@ -60,9 +63,9 @@ export class UpdateQueue {
   }
 
   /**
-   * Stages the update that was encoded from open() to `end`. `key` is the name id of the member that it is about, 0 =
-   * none. `transmits` is the number of transmits that count as already made. `prefix` is the number of bytes that
-   * members without extensions do not get.
+   * Stages the update that was encoded from open() to `end`. `key` is the name id of the member that it is about, or 0
+   * for none. `transmits` is its initial transmit count. `prefix` is the number of leading bytes that are omitted when
+   * it is sent to a member without extensions.
    */
   stage(end: number, key: number, lane: number, token: number, prefix: number, transmits: number): void {
     const { queue } = this.#context.kernels;
@@ -84,10 +87,7 @@ export class UpdateQueue {
     this.#markedEnd = 0;
   }
 
-  /**
-   * Marks a change, so that relay() queues its update. `transmits` is the number of transmits that count as already
-   * made.
-   */
+  /** Marks a change, so that relay() queues its update. `transmits` is the update's initial transmit count. */
   mark(change: ChangeView, transmits: number): void {
     change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;

@@ -97,7 +97,9 @@ export class AddressValidation {
       // all. A known member that returns at another address is still pinged, because no list announces it.
       const isListed = isBurst && members.find(record.name) < 0;
       isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);
-      // Only now search all members for the sender. A member that has just come back is in the table as dead.
+      // The datagram announces a newcomer, so search the table for its sender now, regardless of the rate limit in
+      // #findsSender(). Dead members count as known senders, because a member that has just come back is still listed
+      // as dead.
       if (!isUnverified && members.slotAt(from) >= 0) return;
       isUnverified = true;
       record.refuse();
@@ -162,7 +164,7 @@ export class AddressValidation {
       return true;
     }
     const waiting: Waiting = {
-      // The codec still holds the datagram with the ack, so we learn of the newcomer in the next turn.
+      // Merge the newcomer's updates from a timer, not here: the codec is still in use for the datagram with this ack.
       onAck: (ackMs) => {
         if (!candidate.isThere) timers.schedule(ackMs, TIMER.addressValidation, seqNo);
         candidate.isThere = true;

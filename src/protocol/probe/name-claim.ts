@@ -87,8 +87,9 @@ export class NameClaim implements Waiting {
 
   /** Called when a member reports our name at another address, as alive or as dead. */
   onContested(nowMs: number, other: Address, incarnation: number, status: number): void {
-    // hearsay accepts a dead member at any new address. memberlist reserves the name for the old address for
-    // half a minute or longer.
+    // If our previous process is known as dead, a claim is needed only when some member runs memberlist. hearsay lets a
+    // dead member return at any address, but memberlist reserves the name for the old address for half a minute or
+    // longer.
     const isDead = status === STATUS.dead;
     if (isDead && this.#stage === STAGE.taken) this.#stage = STAGE.settled;
     if (isDead && !this.#hasMembers((slot) => (this.#context.members.ext(slot) & EXT.present) === 0)) return;

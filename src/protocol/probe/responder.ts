@@ -98,7 +98,10 @@ export class Responder {
     this.#onUnknownPeer = report;
   }
 
-  /** Learns from a ping. Returns the slot of its sender, -1 = unknown; undefined when it is not for us to answer. */
+  /**
+   * Records what a ping tells us about its sender. Returns the sender's slot, or -1 if we do not know the sender.
+   * Returns undefined if we must not answer, because the ping is for another name or is our own.
+   */
   hear(nowMs: number, record: RecordView, from: Address): number | undefined {
     const { members, self, stats } = this.#context;
     if (!record.isNamed(self.name) && record.name.length > 0) {
@@ -116,8 +119,8 @@ export class Responder {
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
     if (slot >= 0 && isGone(members.status(slot))) this.#notifyGone(slot, record, from);
-    // Trust the ping only if it comes from the member's IP. A member behind address translation also announces its
-    // flags in its alive messages and acks.
+    // Trust the ping's capability flags only if it comes from the member's IP. A member behind NAT fails this test, but
+    // we still learn its flags from its alive messages and acks.
     if (ext !== 0 && slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
       this.#membership.onHeard(slot);
       this.#membership.noteExt(nowMs, slot, ext);

@@ -20,7 +20,10 @@ import { digestSummary, keyDigest, matchedSlots, setNames, unmatchedNames } from
 import { slotEnd } from '../table/table-fields.ts';
 import { type MergedRows, SyncRows } from './sync-rows.ts';
 
-/** Below this number of members it is cheaper to send all rows than to find the differences with a sketch. */
+/**
+ * A sketch is a compact summary of a table, from which a peer can decode the rows that differ. Below this number of
+ * members, sending all rows is cheaper than using a sketch.
+ */
 const SKETCH_MEMBERS_MIN = 17;
 /**
  * The smallest number of items that a sketch is sized for. A member that differs counts as one item on each side, and a
@@ -61,8 +64,8 @@ export interface Announcement {
   readonly salt: number;
   readonly batch: Uint32Array;
   /**
-   * The first message of each exchange: a description of our table, and the rows of the join burst. There is one per
-   * SYNC_VERSION, written when the first exchange in that version begins.
+   * The first message of the exchanges that deliver this join list, by SYNC_VERSION. It holds a description of our
+   * table and the rows of the new members. Each is encoded when the first exchange in its version begins.
    */
   readonly openings: Map<number, Uint8Array>;
 }
@@ -231,7 +234,7 @@ export class DeltaSync {
     const { step } = message;
     // Every message may require reading the whole table, so each gets its own turn.
     yield;
-    // Steps 1 and 3 contain the key of the exchange, step 2 the key of the acceptor.
+    // In steps 1 and 3, `message.key` is the hash key of this exchange. In step 2 it is the acceptor's own hash key.
     this.#adoptKey(message.key);
     const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
     if (step === 1 && message.blocks.length > 0)
@@ -294,8 +297,8 @@ export class DeltaSync {
     if (wants.length > 0) yield* this.#hashInTurns(conversation);
     const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
     const slots = this.#rows.union(merged.better, unheard, wanted);
-    // There is nothing to send: the rows that the peer asked for are gone by now, or its message was the last one. But
-    // an initiator that waits still gets an answer.
+    // With no rows to send, end the exchange without a message. The exception is step 3, whose sender waits for an
+    // answer even if the rows that it asked for are gone by now.
     if (slots.length === 0 && theirs.step !== 3) return undefined;
     if (slots.length > HASHED_ROWS) yield;
     message.parts = slots.length === 0 ? SYNC_PART.last : SYNC_PART.rows | SYNC_PART.last;
@@ -376,7 +379,7 @@ export class DeltaSync {
     message.cells = cells;
     message.sketch = sketch;
     message.rangeBits = RANGE_BITS;
-    // Only the first message can be answered with a larger sketch.
+    // The range sums let the peer choose the size of a larger sketch, which it may send only in answer to step 1.
     if (message.step !== 1) return;
     message.parts |= SYNC_PART.ranges;
     message.ranges = new Uint8Array(count);
@@ -411,7 +414,8 @@ export class DeltaSync {
   /**
    * Hashes the table, in several turns if it is large. Each turn hashes a longer prefix of the table. The hashes of
    * earlier turns are cached, so only the added rows are costly. Other exchanges wait meanwhile, because they may use
-   * another hash key, which would invalidate the cache. A large table is compared only in a later turn.
+   * another hash key, which would invalidate the cache. For a large table it also yields at the end, so that the caller
+   * compares the hashes in a turn of its own.
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;

@@ -240,7 +240,8 @@ export class Merger {
   #check(job: Job, versions: VersionCheck, nodes: number): void {
     const { stateCodec: codec } = this.#context.kernels;
     this.isSeen ||= this.#listsUs(nodes);
-    // Without a merge filter, stop at the first member that is compatible with us.
+    // A merge filter needs all members (`job.members`). Without one, stop at the first member whose versions are
+    // compatible with ours, because that is enough to accept the list.
     for (let i = 0; i < nodes && (job.members || !versions.isAccepted); i++) {
       const record = this.#record.of(codec, i);
       const { status } = record;

@@ -42,9 +42,9 @@ const RETRIES = 10;
  */
 const SHED_MAX = 10;
 const SHED_PAUSE_MS = 5000;
-/** While we wait for the list of a join burst, an exchange is postponed by one to two times this, ms. */
+/** While we wait for a join list (see JoinLists), an exchange is postponed by one to two times this, ms. */
 const AWAITED_MS = 5000;
-/** When such a list is lost, the first exchange follows after one to two times this delay, ms. */
+/** When an awaited join list is lost, the first exchange follows after one to two times this delay, ms. */
 const LIST_LOST_MS = 2000;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
@@ -60,7 +60,10 @@ export class PushPull {
   readonly #shedding: Shedding;
   /** True once a join of ours has worked. */
   hasJoined = false;
-  /** False while we know members only from packets. Those members belong to the cluster that we are about to join. */
+  /**
+   * False until our first state exchange. Members that we learn from packets before then are assumed to belong to the
+   * cluster that we are about to join, so we still join as a single node.
+   */
   #hasCluster = false;
   #tickToken = 0;
   /**
@@ -132,7 +135,7 @@ export class PushPull {
   onJoined(nowMs: number): void {
     this.hasJoined = true;
     this.#earlyStep = 0;
-    // If we expect a list and the early timer is set, an exchange is already planned.
+    // Plan an early exchange, unless we expect a join list and an exchange is already planned for the time after it.
     if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
@@ -161,7 +164,8 @@ export class PushPull {
       if (error !== undefined) {
         if (!isInsisting) return;
         if (this.#retriesLeft === 0) {
-          // All members may be busy with the same burst, so back off exponentially.
+          // The immediate retries are used up. All members may be busy with the same join burst, so back off
+          // exponentially.
           if (this.#forcedExchanges > 0) return;
           this.#forcedExchanges = 1;
           this.#scheduleEarly(atMs);
@@ -176,8 +180,8 @@ export class PushPull {
       const learned = members.aliveCount - aliveBefore;
       if (learned === 0 || (learned < 0 && !isInsisting)) return;
       if (learned < 0) {
-        // This member knew of failures, so the next member may know of more. Plan one more exchange, even if this one
-        // brings nothing.
+        // The number of alive members has dropped, so the peer knew of failures that we had missed. Other members may
+        // know of more, so force one more exchange, even if the next one brings nothing.
         this.#forcedExchanges++;
         this.#earlyStep = 0;
       }
@@ -201,8 +205,9 @@ export class PushPull {
     this.#forcedExchanges = count;
     this.#retriesLeft = count < REPAIR_EXCHANGES ? 0 : RETRIES;
     const spreadMs = delayMs + this.#context.prng.below(delayMs);
-    // Join bursts can follow each other. Do not postpone an exchange that is already planned, or it would never take
-    // place. A node that has just received the list of a join burst needs fewer exchanges, and later ones.
+    // Keep a planned exchange that is due sooner. Otherwise a series of join bursts would postpone it for ever. This
+    // does not apply to a smaller `count`, which planAfterList() uses: a node that has just received a join list needs
+    // its exchange only later.
     const isDueSooner = count === REPAIR_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
@@ -214,7 +219,7 @@ export class PushPull {
 
   /** Schedules one exchange for after a join burst that a list has announced. */
   planAfterList(nowMs: number): void {
-    // This exchange must come before the next regular exchange, which is skipped while it is planned.
+    // Cap the delay by the regular interval, because tick() skips regular exchanges while this one is planned.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
     this.planRepairExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
   }
@@ -311,7 +316,7 @@ export class PushPull {
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
-          // The join list will carry our own state to every member anyway.
+          // Drop our own queued alive update if we await a join list, because that list announces us to every member.
           if (
             problem === undefined &&
             isUnchanged &&
@@ -398,8 +403,8 @@ export class PushPull {
 }
 
 /**
- * SOURCE of a received state. When a single member joins a cluster, it need not announce the cluster's members, which
- * announce themselves.
+ * Returns the SOURCE of a received state. `hasCompany` is true if we already belong to a cluster with other members. If
+ * not, we join as a single node, and nobody needs us to announce the members in that state.
  */
 function sourceOf(join: boolean, hasCompany: boolean): number {
   if (!join) return SOURCE.exchange;

@@ -21,10 +21,12 @@ export const STATE_BYTES_MAX = 13 * 1048576;
 const SPARE = 1.1;
 
 /**
- * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred thousand
- * members. Each member is written as it is at that moment. Members that probably do not exist are left out, because a
- * new member could not tell them from real ones. If the table is too large for any reader, the message contains as many
- * members as fit.
+ * Builds our state as a push/pull message. This takes several turns, because the table may contain a hundred thousand
+ * members. Each member is encoded as it is in the turn that reaches it.
+ *
+ * While the table is flooded with spoofed members (see UnverifiedMembers), all members that we have not verified are
+ * left out, because the receiver could not tell the spoofed ones from real ones. If the remaining members exceed the
+ * size that a receiver accepts, the message contains as many as fit.
  */
 export class StateDraft {
   readonly #table: MemberTable;

@@ -76,7 +76,7 @@ export class SyncRows {
     return slots.subarray(0, count);
   }
 
-  /** Slots that are not in `heard`, without members that are gone. */
+  /** Returns the slots of the alive and suspected members that are not in `heard`. */
   unheard(heard: readonly number[]): SlicedTask<Uint32Array> {
     const { members } = this.#context;
     const isHeard = new Uint8Array(members.slotsEnd);
@@ -171,8 +171,8 @@ export class SyncRows {
   }
 
   /**
-   * Writes these rows as blocks, as many as fit into a message. Leaves out members that probably do not
-   * exist.
+   * Encodes these rows as blocks, as many as fit into a message. While the table is flooded with spoofed members (see
+   * UnverifiedMembers), it leaves out all unverified members.
    */
   *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): SlicedTask<Uint8Array[]> {
     const { kernels, stats, unverified } = this.#context;
@@ -208,8 +208,8 @@ export class SyncRows {
     const said = record.status;
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
-    // A member that a push/pull reports as dead only becomes suspected here (protocol §7.6). If both sides know a
-    // member as gone, neither has anything new.
+    // If the record says dead or left, we know nothing newer in two cases. Either we also list the member as gone, or
+    // we suspect it at the same incarnation. A death in a push/pull causes only such a suspicion here (protocol §7.6).
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
     const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);

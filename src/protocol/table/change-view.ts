@@ -42,8 +42,8 @@ export class ChangeView {
     return this.#u32[(this.#at + CHANGE.incarnation) >>> 2] as number;
   }
   /**
-   * Marks this change, so that BroadcastQueue.relay() passes it on. `transmits` is the number of transmits that count
-   * as already made.
+   * Marks this change, so that BroadcastQueue.relay() passes it on. `transmits` is the initial transmit count of the
+   * resulting update.
    */
   markUpdates(transmits: number): void {
     this.#u32[(this.#at + CHANGE.update) >>> 2] = 1 + transmits;

@@ -74,15 +74,18 @@ function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): 
   return true;
 }
 
-/** Data of a member that engines need often. The object is shared, so do not change it. */
+/**
+ * The decoded parts of a member's profile that engines need often. A profile is the interned record of the member's
+ * address, versions, layers and metadata. The object is shared, so do not change it.
+ */
 export interface MemberAttributes {
   readonly address: Address;
   readonly vsn: readonly number[];
 }
 
 /**
- * Words 1 to 4 of the profile serve to validate the cache entry. They contain its versions, its port and an IPv4
- * address. They are stored as fields with signed numbers, because V8 reads those fastest.
+ * A cache entry, with a copy of the profile's 32-bit words 1 to 4 to detect when it is outdated. These words contain
+ * the versions, the port and an IPv4 address. They are stored as signed numbers, because V8 reads those fastest.
  */
 interface KnownAttributes extends MemberAttributes {
   readonly word1: number;

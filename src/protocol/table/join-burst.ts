@@ -2,14 +2,17 @@ import { type Address, sameEndpoint } from '../../util/address.ts';
 import { EXT } from '../../wire/constants.ts';
 import type { TableView } from './table-view.ts';
 
-/** The phases of a join burst (protocol §24.5). Each phase implies the effects of those before it. */
+/**
+ * The phases of a join burst, in which many members join in a short time (protocol §24.5). The new members may then be
+ * announced together, in a join list. Each phase implies the effects of those before it.
+ */
 export const BURST = {
   none: 0,
   /** Many members join, or just did. Slice leaders and state exchanges spread joins instead of gossip. */
   settling: 1,
   /** Joins are collected and sent as lists. */
   batched: 2,
-  /** Other members send us these lists, so we need not ask. */
+  /** Other members will send us join lists, so we need not start state exchanges to learn of the new members. */
   listExpected: 3,
   /** We joined in the burst, and only the member that we joined through knows us. */
   listAwaited: 4,

@@ -57,7 +57,8 @@ export function growTable({ config, kernels, unverified }: Context, need: number
     grow(profiles, config.membersMax);
     if (table.arena instanceof SharedArrayBuffer) moveTable(kernels, before, {});
   } else {
-    // Names are shared: another engine may have made the interner larger than our index by name.
+    // Grow the name interner only if the table's index by name id already covers all its ids. Engines share the
+    // interner, so another engine may have grown it already, and then only our index has to grow.
     if ((table.u32[TABLE.nameCapacity >>> 2] as number) > names.capacity) grow(names, config.membersMax);
     moveTable(kernels, before, { nameCapacity: nameCapacityOf(kernels) });
   }

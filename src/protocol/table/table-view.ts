@@ -41,13 +41,13 @@ const NO_META = new Uint8Array(0);
 export class TableView {
   readonly #kernels: EngineKernels;
   readonly #unverified: UnverifiedMembers;
-  /** Members that were found by address. Checked again before use. */
+  /** A cache of name ids by address. An entry may be outdated, so it is checked before use. */
   readonly #nameByAddress: Map<number | string, number>;
   /** Addresses of nodes that are not members, but with which a layer communicates (see noteVouched()). */
   readonly #vouched = new Set<number | string>();
   /**
-   * A cache of the last search that found no living member: the address, the table's change count, and the slot found.
-   * Each of the many messages in a datagram may repeat that search.
+   * Caches the last slotAt() search that found no living member: the address, the table's change count, and the result.
+   * Otherwise each of the many messages in a datagram might repeat that search.
    */
   #searched: Address | undefined;
   #searchedAt = -1;

@@ -1,7 +1,10 @@
 import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 
-/** This node counts as flooded when failed probes of unverified members outnumber successful ones by this many. */
+/**
+ * This node counts as flooded with spoofed members (see UnverifiedMembers) when failed probes of unverified members
+ * outnumber successful ones by this many.
+ */
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
 /** Minimum capacity for unverified members, as far as the table allows. */
@@ -60,7 +63,10 @@ export class UnverifiedMembers {
     return this.#isFlooded ? Math.min(count, 2 * this.#heard) : count;
   }
 
-  /** The most members that we may know. While we are flooded, unverified members get a quarter of the capacity. */
+  /**
+   * The limit on the number of members. While we are flooded, it is lowered so that unverified members can take only a
+   * quarter of the `configured` limit, or CAPACITY_MIN if that is more.
+   */
   membersMax(configured: number): number {
     if (!this.#isFlooded) return configured;
     return Math.min(configured, this.#heard + Math.max(CAPACITY_MIN, configured >> 2));
@@ -95,7 +101,7 @@ export class UnverifiedMembers {
     u8[at] = (u8[at] as number) | ROW_FLAG.heard;
   }
 
-  /** Call this when a random sample contained no unverified member. */
+  /** Call this when a random sample contained no unverified member. That counts as evidence against a flood. */
   onNoneFound(): void {
     this.#rate(-1);
   }

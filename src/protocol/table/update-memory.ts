@@ -5,7 +5,7 @@ import type { RecentUpdate } from '../layer.ts';
 import { changedMs, JournalEntry, journalEnd } from './journal.ts';
 import type { TableView } from './table-view.ts';
 
-/** The number of member changes that are reported, and also the number of broadcasts. */
+/** UpdateMemory reports at most this many recent member changes, and keeps this many recent broadcasts. */
 export const UPDATES_KEPT = 64;
 
 /** A scratch object that all engines of a thread share. It is valid only during one call. */

@@ -44,7 +44,8 @@ export class ZoneUpdates {
    */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
     const { members, timers } = this.#context;
-    // A suspicion concerns only the member's own zone. An update about another zone has come from there.
+    // Do not forward a suspicion, which matters only in the suspect's own zone. Do not forward an update about a member
+    // of another zone either, because that zone's own relays do so.
     if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
     const ours = this.#zones.relays(this.#zones.own);
     const rank = ours.indexOf(members.selfSlot);

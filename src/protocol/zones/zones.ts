@@ -209,7 +209,8 @@ export class Zones implements ZoneScope {
   }
 
   /**
-   * Vouches for a member of another zone, and forgets the relays of its zone if the member's change can affect them.
+   * Handles a change of a member that has a zone. A member of another zone is marked as verified, because its own zone
+   * watches it. The zone's cached relays are discarded if the member is one of them, or could become one.
    */
   #noteMember(slot: number): void {
     const zone = this.#zoneIn(slot);

@@ -29,7 +29,10 @@ export function asRedirected(response: Response): Response {
   });
 }
 
-/** Lets fetch() check a copy of the body, so that its rules for `integrity` apply. Rejects as it does. */
+/**
+ * Checks a response's body against `integrity`, and rejects as fetch() would. To get exactly the rules of fetch(), it
+ * fetches a copy of the body from a blob URL.
+ */
 export async function checkIntegrity(response: Response, integrity: string): Promise<void> {
   if (response.body === null) throw fetchFailed('integrity mismatch');
   const url = URL.createObjectURL(await response.clone().blob());

@@ -81,7 +81,8 @@ export class ServiceFetch {
       const { url, source } = request;
       source.signal.throwIfAborted();
       let response: Response;
-      // A foreign host must not be able to redirect a request to a service.
+      // Resolve a service's host name only for the original URL, or for a redirect from an instance (`responder`). A
+      // foreign host must not be able to redirect a request to a service.
       if (url.hostname.endsWith(SERVICE_SUFFIX) && (redirects === 0 || responder)) {
         [response, responder] = await this.#balance(request);
       } else {
@@ -139,7 +140,8 @@ export class ServiceFetch {
       this.#outliers.failed(call);
       return;
     }
-    // The success is counted now, because the body may never be read. A timeout while reading it revokes the success.
+    // Count the success now, because the body may never be read. If reading the body times out later, count a failure
+    // instead, and restore the streak of failures that the success has ended.
     const streak = this.#outliers.succeeded(call);
     afterBody(response, (wasReading) => {
       if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
