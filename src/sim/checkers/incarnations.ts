@@ -7,7 +7,7 @@ import type { Checker, Simulation } from '../simulation.ts';
  * Checks two rules for incarnations (protocol §1, invariant 1; SWIM §4.2), at every node and for every member. While a
  * member is alive or suspected, its incarnation never goes back. A dead or left member comes back only with a higher
  * one, unless it was gone so long that the observer may have forgotten it (protocol §14.3). A restarted process counts
- * its incarnations from the beginning, so the rules apply only within one process of a member.
+ * its incarnations from the beginning, so only the first process of each member is checked.
  */
 export class IncarnationChecker implements Checker {
   readonly name = 'incarnations';

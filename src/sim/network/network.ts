@@ -215,7 +215,7 @@ export function flipFlop(nodes: Iterable<string>, offMs: number, onMs: number): 
 }
 
 /** Gives everything to and from these nodes a delay of `extraMs`. */
-export function slow(nodes: Iterable<string>, extraMs: number): Rule {
+export function slow(nodes: Iterable<string>, delayMs: number): Rule {
   const affected = new Set(nodes);
-  return ({ from, to }) => (affected.has(from) || affected.has(to) ? { delayMs: extraMs } : undefined);
+  return ({ from, to }) => (affected.has(from) || affected.has(to) ? { delayMs } : undefined);
 }
