@@ -53,7 +53,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
   }
 
  private:
-  /// Every constant that both languages share, under its TypeScript name.
+  /// Returns an object with every constant that C++ and TypeScript share, each under its TypeScript name.
   Napi::Value abi(const Napi::CallbackInfo& info) {
     const Napi::Env env = info.Env();
     Napi::Object all = Napi::Object::New(env);

@@ -53,7 +53,8 @@ struct AddonData {
   AddonData& operator=(const AddonData&) = delete;
 };
 
-/// `T::kClassId` of exported classes that are not kernels. Kernels use their kernel id.
+/// The values of `T::kClassId` for exported classes that do not wrap a kernel. A class that wraps a kernel uses the
+/// kernel's id as its class id.
 namespace class_id {
 inline constexpr uint32_t udp_socket = 100;
 inline constexpr uint32_t aes_gcm = 101;

@@ -1,4 +1,5 @@
-// The class AesGcm: Cipher of src/kernels/contract.ts. It exists only where the process exports OpenSSL.
+// The class AesGcm, which implements the interface Cipher of src/kernels/contract.ts. The class exists only where the
+// process exports OpenSSL.
 #pragma once
 
 #include <napi.h>

@@ -12,8 +12,8 @@
 
 namespace hearsay::binding {
 
-/// Reads the arguments of one call. The first wrong argument throws a TypeError that names it. From then on
-/// `failed()` is true, all reads return 0, and the method must return at once, because a JavaScript exception
+/// Reads the arguments of one call. At the first invalid argument, it throws a TypeError that names this argument. From
+/// then on `failed()` is true, all reads return 0, and the method must return at once, because a JavaScript exception
 /// is pending.
 class Args {
  public:

@@ -1,4 +1,5 @@
-// duplicateDescriptor(fd) -> a new descriptor of the same socket, or -errno. Linux only.
+// duplicateDescriptor(fd) duplicates the file descriptor of a socket. It returns the new descriptor, or -errno. Linux
+// only.
 #pragma once
 
 #include <fcntl.h>

@@ -46,10 +46,10 @@
 
 namespace hearsay::binding {
 
-/// The addon data of a call. Handle::define attaches it to methods and constructors.
+/// Returns the AddonData that belongs to a call. Handle::define attaches that data to each method and constructor.
 inline AddonData& addon_data(const Napi::CallbackInfo& info) { return *static_cast<AddonData*>(info.Data()); }
 
-/// A number as result. Small integers need no heap allocation.
+/// Wraps a number as the result of a method. For a small integer, this needs no heap allocation.
 inline Napi::Value number(const Napi::CallbackInfo& info, double value) { return Napi::Number::New(info.Env(), value); }
 
 /// The C++ object of `value`, or null when `value` is not an object of class T from this copy of the addon.
@@ -72,8 +72,8 @@ T* handle_arg(const Napi::CallbackInfo& info, size_t index, const char* name) {
 template <typename T>
 class HandleRef {
  public:
-  /// Sets the target to argument `index`. On failure a TypeError is pending, the old target stays, and the
-  /// result is false.
+  /// Makes this reference point to the handle in argument `index`. On failure a TypeError is pending, the old target
+  /// stays, and the result is false.
   bool set(const Napi::CallbackInfo& info, size_t index, const char* name) {
     T* object = handle_arg<T>(info, index, name);
     if (object == nullptr) return false;
@@ -197,8 +197,8 @@ class KernelHandle : public Handle<Derived> {
  public:
   using Handle<Derived>::Handle;
 
-  /// (arena: Uint8Array) -> void. The constructor must call this with its first argument. When it throws, the
-  /// handle keeps its old arena.
+  /// (arena: Uint8Array) -> void. The derived class's constructor must call this, with the arena as its first argument.
+  /// When this method throws, the handle keeps its old arena.
   Napi::Value set_arena(const Napi::CallbackInfo& info) {
     Arena next;
     if (!next.attach(info, 0, Derived::kClassId)) return {};

@@ -1,4 +1,5 @@
-// notify(path, message) -> 0 or -errno: io::notify. Linux only.
+// The binding of io::notify, which sends a notification to systemd. notify(path, message) returns 0 or -errno. Linux
+// only.
 #pragma once
 
 #include <napi.h>

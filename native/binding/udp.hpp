@@ -223,8 +223,8 @@ class UdpSocket : public Handle<UdpSocket> {
       uv_handle_set_data(state->timer_handle(), state);
       uv_unref(state->timer_handle());
       napi_create_reference(env, callback, 1, &state->callback);
-      // The hook must be an async one: Node runs the event loop until it is removed, and the loop of a worker
-      // must have no open handle when it is destroyed.
+      // The cleanup hook must be an async one. A worker's event loop must have no open handle when it is destroyed, and
+      // Node keeps running the loop until an async hook is removed. That gives our handles time to close.
       napi_add_async_cleanup_hook(env, &on_teardown, state, &state->hook);
       state->events = UV_READABLE | UV_PRIORITIZED;
       uv_poll_start(state->poll(), state->events, &on_poll);

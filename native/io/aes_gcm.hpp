@@ -1,7 +1,7 @@
 // AES-GCM on the OpenSSL of the running process. Linux only.
 //
-// Node exports OpenSSL's functions. They are declared by hand, as in binding/uv.hpp, and weak: in a runtime
-// that lacks them their addresses are null, and the addon still loads.
+// Node exports OpenSSL's functions. They are declared by hand, as in binding/uv.hpp. They are also declared as weak
+// symbols, so in a runtime that lacks them their addresses are null, and the addon still loads.
 #pragma once
 
 #include <cstddef>

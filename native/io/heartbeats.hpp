@@ -33,8 +33,8 @@ class Heartbeats {
     using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
-    // The rows for which a datagram was left to JavaScript. Later datagrams of these rows skip the fast path, so that
-    // they do not overtake the earlier one.
+    // The rows of the heartbeat table for which a datagram of this batch was left to JavaScript. Later datagrams of
+    // these rows skip the fast path, so that they do not overtake the earlier one.
     uint32_t waiting[kUdpBatch];
     uint32_t* waiting_end = waiting;
     for (int i = 0; i < count; i++) {
@@ -140,7 +140,8 @@ class Heartbeats {
     std::ranges::copy(datagram.bytes, batch_.data() + offset);
   }
 
-  /// A datagram that the system does not accept now is dropped. The next heartbeat or ping follows soon.
+  /// Sends the collected datagrams. One that the system does not accept now is dropped, which does no harm because the
+  /// next heartbeat or ping follows soon.
   void flush() {
     if (count_ == 0) return;
     const auto sent = socket_.send(batch_, count_);

@@ -46,9 +46,9 @@ class ReceiveFastPath {
     tables_[row] = table;
   }
 
-  /// Sets how datagrams are sealed. Each begins with `header`. If `cipher` is set, the rest is encrypted, with `label`
-  /// as additional authenticated data. `nonces` is the state for next_nonce(), and must live as long as the cipher. If
-  /// `nonces` is empty, pings are not answered here.
+  /// Sets how datagrams are sealed, that is, framed and encrypted. Each datagram begins with `header`. If `cipher` is
+  /// set, the rest is encrypted, with `label` as additional authenticated data. `nonces` is the state for next_nonce(),
+  /// and must live as long as the cipher. If `nonces` is empty, pings are not answered here.
   void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label,
                 std::span<uint8_t> nonces) {
     opened_.clear();

@@ -31,7 +31,8 @@
 
 namespace hearsay::io {
 
-/// The same numbers as in src/transport/udp-layout.ts. A test compares the behaviour of both sides.
+/// The layout of a descriptor, which describes one datagram of a batch. src/transport/udp-layout.ts has the same
+/// numbers, and a test compares the behaviour of the C++ and the TypeScript side.
 namespace udp_descriptor {
 inline constexpr size_t offset = 0;
 inline constexpr size_t length = 4;
@@ -76,7 +77,7 @@ class UdpDescriptor {
   }
   uint8_t* bytes(size_t field) { return at_ + field; }
 
-  /// Writes address and port of the peer. Mapped IPv4 addresses are written as 4 bytes.
+  /// Writes the peer's address and port into this descriptor. An IPv4-mapped IPv6 address is written as 4 bytes.
   void set_peer(const sockaddr_storage& from) {
     std::memset(at_ + udp_descriptor::peer_ip, 0, 16);
     if (from.ss_family == AF_INET) {
@@ -99,15 +100,15 @@ class UdpDescriptor {
   uint8_t* at_;
 };
 
-/// True when an errno is about the receiver, not about our socket.
+/// True when an errno means that the destination is unreachable, and not that our own socket has a problem.
 inline bool is_unreachable(int error) {
   return error == ECONNREFUSED || error == ECONNRESET || error == EHOSTUNREACH || error == EHOSTDOWN ||
          error == ENETUNREACH;
 }
 
-/// True when an errno means that the descriptor or the call is wrong. Any other errno of a receive call is treated as
-/// temporary. Most such errors come from ICMP messages about datagrams that we sent, and anybody can forge an ICMP
-/// message.
+/// True when an errno means that the file descriptor or the call's arguments are invalid. Any other errno of a receive
+/// call is treated as temporary. Most such errors come from ICMP messages about datagrams that we sent, and anybody can
+/// forge an ICMP message.
 inline bool is_broken(int error) { return error == EBADF || error == ENOTSOCK || error == EFAULT || error == EINVAL; }
 
 class UdpSocket {
@@ -132,7 +133,7 @@ class UdpSocket {
     // them, it also learns which destination has refused.
     set_option(SOL_IP, IP_RECVERR, 1);
     if (v6_) set_option(SOL_IPV6, IPV6_RECVERR, 1);
-    // Lets poll() distinguish "something in the error queue" from "broken descriptor".
+    // This option lets poll() distinguish "something in the error queue" from "broken descriptor".
     set_option(SOL_SOCKET, SO_SELECT_ERR_QUEUE, 1);
     if (v6_) set_option(SOL_IPV6, IPV6_V6ONLY, wildcard_ ? 0 : 1);
     if (!v6_ && wildcard_) set_option(SOL_IP, IP_PKTINFO, 1);
@@ -310,7 +311,8 @@ class UdpSocket {
   }
 
  private:
-  /// One batch in the form that the system needs. About 20 KiB on the stack; only the used part is written.
+  /// One batch of datagrams in the form that recvmmsg and sendmmsg need. It takes about 20 KiB of stack, but only the
+  /// entries in use are written.
   struct Batch {
     mmsghdr messages[kUdpBatch];
     iovec parts[kUdpBatch];

@@ -17,8 +17,9 @@ class BlockHeap {
   static constexpr std::array<uint32_t, 7> kSizes = {16, 32, 64, 128, 256, 560, kBlockBytesMax};
 
   BlockHeap() = default;
-  // `heads`: a word per size. `top`: the word with the relative end of the used part. `heap`: the section,
-  // aligned to 8 bytes. The caller has checked that all of them are inside the arena.
+  // `heads` points to the heads of the free lists, one word for each block size. `top` points to the word that holds
+  // the end of the used part, as an offset from `heap`. `heap` is the heap section, aligned to 8 bytes. The caller has
+  // checked that all of them are inside the arena.
   BlockHeap(uint32_t* heads, uint32_t* top, uint8_t* heap, uint32_t heap_bytes)
       : heads_(heads), top_(top), heap_(heap), bytes_(heap_bytes) {}
 

@@ -21,7 +21,8 @@ struct PacketDraft {
   uint32_t used_bytes = 0;
 };
 
-/// Order (protocol section 10.1):
+/// One of the two lanes (membership updates, user messages) of a broadcast queue. It sorts its entries in this order
+/// (protocol section 10.1):
 ///   1. fewer transmits first,
 ///   2. longer first,
 ///   3. newer first.
@@ -31,8 +32,8 @@ class BroadcastLane {
 
   uint32_t count() const { return view_.clamped(offset_of(layout::queue::laneCount0), view_.capacity); }
 
-  /// Adds an entry behind the sorted part. Sorting waits until the next packet is filled, and is then done
-  /// for all new entries together.
+  /// Adds an entry to the end of the lane's list, unsorted. Sorting waits until the next packet is filled, and is then
+  /// done for all new entries together.
   void insert(uint32_t index) {
     if (listed() >= capacity()) sort();
     const uint32_t length = listed();
@@ -110,8 +111,8 @@ class BroadcastLane {
     return smallest;
   }
 
-  /// Chooses messages for a packet. Goes through the tiers of equal transmits (protocol §10.3), in each from
-  /// the longest to the shortest, and adds every message that still fits.
+  /// Chooses messages for a packet. A tier is a group of entries that were transmitted equally often (protocol §10.3).
+  /// This goes through each tier from its longest to its shortest message, and adds every message that still fits.
   void choose(PacketDraft& draft, int64_t limit, uint32_t parts_max) {
     const uint32_t length_of_lane = sorted();
     const uint32_t* list = order();
@@ -124,8 +125,8 @@ class BroadcastLane {
       const QueueEntry entry = view_.entry(index);
       const uint32_t length = entry.length();
       if (length > free) {
-        // Skip to the first entry of this tier that is short enough, or else to the next tier. Higher ids sort first,
-        // so an id of infinity finds the first entry of that length.
+        // Skip to the first entry of this tier that is short enough, or else to the next tier. Among entries of equal
+        // length, higher ids sort first. So searching for an id of infinity finds the first entry of a length.
         position = lower_bound(position + 1, length_of_lane, entry.transmits(), static_cast<uint32_t>(free),
                                std::numeric_limits<double>::infinity());
         continue;
@@ -179,7 +180,8 @@ class BroadcastLane {
       entry.set_state(QueueEntry::kQueued);
     }
 
-    // The new position of an entry is after its old one, so `write` never overtakes `read`.
+    // The list can be rearranged in place: each chosen entry moves to a later position, so `write` never overtakes
+    // `read`.
     uint32_t read = positions_[0];
     uint32_t write = read;
     uint32_t removal = 0;
@@ -249,7 +251,7 @@ class BroadcastLane {
     return a.id() > b.id();
   }
 
-  /// Merges the `size` entries from `start` on into the sorted ones before them.
+  /// Sorts the `size` entries from position `start` on, and merges them into the sorted entries before `start`.
   void sort_in(uint32_t start, uint32_t size) {
     uint32_t* list = order();
     uint32_t part[kUnsortedMax];

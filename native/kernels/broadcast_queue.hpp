@@ -23,7 +23,8 @@ class BroadcastQueue {
   BroadcastQueue(const BroadcastQueue&) = delete;  // the parts refer to view_
   BroadcastQueue& operator=(const BroadcastQueue&) = delete;
 
-  /// Returns false, and keeps the old arena, when the sections do not fill the new one exactly.
+  /// Switches to a new arena. Returns false, and keeps the old arena, when the new arena's sections do not add up to
+  /// exactly `size` bytes.
   bool attach(uint8_t* data, size_t size) {
     QueueView next;
     if (!next.attach(data, size)) return false;
@@ -34,7 +35,8 @@ class BroadcastQueue {
   uint32_t item_capacity() const { return view_.item_capacity; }
   uint32_t request_capacity() const { return view_.request_capacity; }
 
-  /// Queues items [0, count); count is at most item_capacity(). Returns how many were queued.
+  /// Queues the first `count` messages that the arena's item section describes. `count` is at most item_capacity().
+  /// Returns how many were queued.
   uint32_t enqueue(uint32_t count) {
     view_.word(layout::queue::finishedCount) = 0;
     uint32_t queued = 0;
@@ -64,7 +66,8 @@ class BroadcastQueue {
     return count;
   }
 
-  /// Fills packets [0, count); count is at most request_capacity(). Returns how many have a length above 0.
+  /// Fills a packet for each of the first `count` requests in the arena. `count` is at most request_capacity(). Returns
+  /// the number of packets that are not empty.
   uint32_t fill(uint32_t count, uint32_t transmit_limit, uint32_t user_share) {
     view_.word(layout::queue::finishedCount) = 0;
     membership_.sort();
@@ -115,7 +118,7 @@ class BroadcastQueue {
                             .transmits = item[layout::queue_item::lane / 4] >> 16});
   }
 
-  /// True when a message with this key can be queued without an eviction.
+  /// True when a message with this key and length can be queued without an eviction.
   bool fits(uint32_t key, uint32_t length) const {
     const uint64_t bytes = uint64_t{lane_bytes(0)} + lane_bytes(1) + length;
     if (view_.word(layout::header::live) < view_.capacity && bytes <= budget()) return true;

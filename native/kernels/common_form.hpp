@@ -15,7 +15,7 @@ class CommonForm {
  public:
   CommonForm(const uint8_t* base, uint32_t at, uint32_t end) : base_(base), at_(base + at), end_(base + end) {}
 
-  /// Where the body ended. Valid after read() has returned true.
+  /// The offset at which the message body ended. It is valid only after read() has returned true.
   uint32_t pos() const { return static_cast<uint32_t>(at_ - base_); }
 
   /// Reads a body into a zeroed record. Returns false, and leaves the record unchanged, when the body has

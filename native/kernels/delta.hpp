@@ -167,7 +167,8 @@ class Delta {
     state_.text_bytes += static_cast<uint32_t>(name.size());
   }
 
-  /// Writes a string: its number + 1 if it is in the dictionary; else 0, its length and its bytes.
+  /// Writes a string. For a string that is in the dictionary, it writes the dictionary index + 1. For any other string,
+  /// it writes 0, the length and the bytes.
   void put_string(std::span<const uint8_t> bytes) {
     using namespace layout;
     bytes = bytes.first(std::min<std::size_t>(bytes.size(), kMetaBytesMax));
@@ -203,8 +204,8 @@ class Delta {
     columns_[column][state_.tops[column]++] = static_cast<uint8_t>(value);
   }
 
-  /// Needs no bounds check. Each column is kDeltaRowBytesMax longer than a block, so the current row fits even when the
-  /// earlier rows have filled a whole block.
+  /// Appends bytes to a column, which needs no bounds check. Each column is kDeltaRowBytesMax longer than a block, so
+  /// the current row fits even when the earlier rows have filled a whole block.
   void put_bytes(uint32_t column, std::span<const uint8_t> bytes) {
     if (!bytes.empty()) std::memcpy(columns_[column] + state_.tops[column], bytes.data(), bytes.size());
     state_.tops[column] += static_cast<uint32_t>(bytes.size());

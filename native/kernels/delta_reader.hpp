@@ -230,7 +230,7 @@ class DeltaReader {
       meta_ = string_.offset;
       meta_length_ = string_.length;
     }
-    // The first alive row must not set sameAbilities, because there is no earlier row to copy them from.
+    // The first alive row must not set sameAbilities, because there is no earlier row to copy the abilities from.
     if (abilities_ == 0) fail(reject::fieldInvalid);
   }
 

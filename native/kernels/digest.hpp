@@ -58,8 +58,8 @@ class Digest {
   uint32_t range_capacity() const { return range_capacity_; }
   uint32_t name_capacity() const { return name_capacity_; }
 
-  /// Hashes the first rows, at most `rows_max`. Returns the number of items, or -1 when there are more rows
-  /// than the arena can hold.
+  /// Hashes each of the table's first `rows_max` rows into an item. Returns the number of items, or -1 when there are
+  /// more rows than the arena can hold.
   int32_t hash_table(const MemberTable& members, uint32_t rows_max = 0xffffffffu) {
     using namespace layout;
     // Copy pointers and sizes into locals. The compiler then knows that the stores below cannot change them, and need
@@ -120,9 +120,9 @@ class Digest {
       std::memcpy(out + i * layout::kDigestCellBytes, own_ + i, layout::kDigestCellBytes);
   }
 
-  /// Compares our table with another member's sketch, which is given as `cells` cells in `source`. For each item that
-  /// differs it lists the name half, which is the 32-bit hash of the member's name. Returns the number of such items,
-  /// or -1 when the sketch cannot be decoded.
+  /// Compares our table with another member's sketch, which is given as `cells` cells in `source`. An item is the hash
+  /// of one row, and half of it (the name half) is the 32-bit hash of the member's name. This lists the name half of
+  /// each item that only one side has. Returns the number of such items, or -1 when the sketch cannot be decoded.
   int32_t peel(uint32_t cells, const uint8_t* source) {
     fill_own(cells);
     for (uint32_t i = 0; i < cells; i++) {

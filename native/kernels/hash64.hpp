@@ -80,7 +80,7 @@ inline constexpr std::size_t kStripesPerBlock = (kSecretBytes - kStripeBytes) / 
 inline constexpr std::size_t kBlockBytes = kStripeBytes * kStripesPerBlock;
 inline constexpr std::size_t kMidBytesMax = 240;
 
-/// The secret of the specification. It is read as 24 little-endian words.
+/// The default secret of the XXH3 specification. It is read as 24 little-endian words.
 inline constexpr uint8_t kSecret[kSecretBytes] = {
     0xb8, 0xfe, 0x6c, 0x39, 0x23, 0xa4, 0x4b, 0xbe, 0x7c, 0x01, 0x81, 0x2c, 0xf7, 0x21, 0xad, 0x1c, 0xde, 0xd4,
     0x6d, 0xe9, 0x83, 0x90, 0x97, 0xdb, 0x72, 0x40, 0xa4, 0xa4, 0xb7, 0xb3, 0x67, 0x1f, 0xcb, 0x79, 0xe6, 0x4e,
@@ -205,7 +205,8 @@ inline void scramble(uint64_t* sums, const uint8_t* secret) {
   }
 }
 
-/// Reads all blocks and stripes except for the last stripe, which overlaps.
+/// Accumulates all blocks and stripes of the input into `sums`, except for the last stripe. That stripe is handled
+/// separately, because it may overlap the one before it.
 inline void consume(uint64_t* sums, const uint8_t* at, std::size_t length, const uint8_t* secret) {
   const std::size_t blocks = (length - 1) / kBlockBytes;
   for (std::size_t i = 0; i < blocks; i++, at += kBlockBytes) {

@@ -13,8 +13,8 @@
 
 namespace hearsay::kernels {
 
-/// Byte offsets. The same numbers as in src/transport/heartbeat-layout.ts; a test compares the memory that both
-/// sides write.
+/// Byte offsets in the memory of a heartbeat table. src/transport/heartbeat-layout.ts has the same numbers, and a test
+/// compares the memory that C++ and TypeScript write.
 namespace heartbeat_header {
 inline constexpr size_t origin_ms = 0;
 inline constexpr size_t stopped_ms = 8;
@@ -106,8 +106,8 @@ class HeartbeatTable {
     return true;
   }
 
-  /// Accepts a heartbeat that differs from the expected one only in its digest, and makes it the expected one. Returns
-  /// the new digest, or nothing for any other datagram.
+  /// Accepts a heartbeat that differs from the expected one only in its digest, and stores it as the heartbeat to
+  /// expect from now on. Returns the new digest, or nullopt for any other datagram.
   std::optional<uint32_t> renew(uint32_t row, double now_ms, const Datagram& got, std::span<const uint8_t> plain) {
     if (!is_expected(row, got)) return {};
     const auto known = datagram(datagram_at(row, 2)).bytes;

@@ -231,7 +231,8 @@ class Interner {
   static constexpr uint32_t kRefsMax = 0xffffffffu;
   static constexpr uint64_t kIdMax = 1u << 24;
 
-  /// Not inlined, because it would take registers from the loops that call hash64().
+  /// Computes an entry's hash with the current key. It is not inlined, because it would take registers from the loops
+  /// that call hash64().
   HEARSAY_NOINLINE static void rehash(const uint32_t* words, const uint8_t* heap, Entry& entry) {
     HashKey key{};
     std::memcpy(&key, words + layout::interner::hashKey / 4, sizeof key);

@@ -15,7 +15,8 @@ class MapRecordReader {
   /// `at` is at most the size of the message, which is below 2^31.
   MapRecordReader(std::span<const uint8_t> message, uint32_t at) : message_(message), at_(at) {}
 
-  /// Fills `fields`, which has space for at most map_limit::records. Returns the end offset, or -REJECT.
+  /// Reads the records, and stores the fields of each in `fields`. The size of `fields` determines the number of
+  /// records, which must be at most map_limit::records. Returns the end offset, or -REJECT.
   int32_t index(std::span<uint32_t> fields) {
     using namespace layout;
     namespace field = map_record;

@@ -262,7 +262,7 @@ class MemberRows {
 
   bool is_out_full() const { return word(layout::table::outCount) >= out_capacity_; }
 
-  /// Adds a change to the list, with the present content of the row.
+  /// Appends an entry to the list of changes. The entry includes the present content of the row.
   void list_change(uint32_t kind, uint32_t slot, uint32_t prev_status, uint32_t incarnation, uint32_t record,
                    uint32_t flags) {
     using namespace layout;

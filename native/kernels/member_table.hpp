@@ -76,7 +76,8 @@ class MemberTable {
     const bool began = rows_.begin();
     rows_.now_ms = now_ms;
     rows_.word(table::outCount) = 0;
-    // If we declare ourselves dead, "From" equals "Node" in the message, which means that we leave (§9.4).
+    // If we declare ourselves dead, the dead message names us both as its sender ("From") and as its subject ("Node").
+    // The protocol reads such a message as a leave (§9.4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
     accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord, evidence);
     rows_.end(began);
@@ -164,7 +165,7 @@ class MemberTable {
     return sink.size();
   }
 
-  /// Writes state_size() bytes: the members in `count` slots from `first` on.
+  /// Encodes the members in `count` slots from `first` on as push/pull node states. This writes state_size() bytes.
   void encode_state(uint8_t* out, uint32_t first, uint32_t count) const {
     ByteSink sink(out);
     write_state(sink, first, count);
@@ -239,8 +240,8 @@ class MemberTable {
     return record.port != 0 ? record.port : rows_.word(layout::table::defaultPort);
   }
 
-  /// The record's layers are valid only if it also has capability flags. A record without flags was written or relayed
-  /// by a member that does not support layers.
+  /// Returns the record's `layers` field, which is valid only if the record also has capability flags (`ext`). A record
+  /// without flags was written or relayed by a member that does not support layers.
   static uint32_t layers_in(const Record& record) { return record.ext != 0 ? record.layers : 0; }
 
   /// Returns the start time of the member's process, ms; 0 when the record has no valid one.
@@ -267,7 +268,7 @@ class MemberTable {
       case message::dead:
         return status::dead;
       case message::pushPull:
-        // If another node says "dead", we only suspect the member, so that it gets a chance to refute (§7.6).
+        // If a push/pull state lists the member as dead, we only suspect it, so that it gets a chance to refute (§7.6).
         if (record.status == status::dead) return status::suspect;
         return record.status <= status::left ? record.status : kNothing;
       default:
@@ -281,7 +282,7 @@ class MemberTable {
   }
 
   /// Applies one record. `found` is what look_ahead() has found for its name. Returns need::none on success. Otherwise
-  /// it changes nothing, and returns a need:: code that says what it lacks.
+  /// it changes nothing, and returns a need:: code that says what is missing, such as space in the list of changes.
   uint32_t apply(double now_ms, const RecordView& view, uint32_t index, uint32_t merge_flags, Interner::Found found) {
     using namespace layout;
     const Record record = view.record(index);
@@ -289,7 +290,7 @@ class MemberTable {
     uint32_t claim = claim_of(record);
     if (claim == kNothing) return need::none;
     if (!has_name(view, record)) return need::none;
-    // A record has at most one effect, so space for one change is enough.
+    // A record causes at most one change, so one free entry in the list of changes is enough.
     if (rows_.is_out_full()) return need::out;
     const auto name = view.bytes(record.name_offset, record.name_length);
     // look_ahead() may have missed the name, if an earlier record of this batch has added it since.

@@ -41,7 +41,8 @@ class Reader {
     return false;
   }
 
-  /// Header of a struct: a map, a list (elements in declaration order) or nil.
+  /// Reads the header of a struct. A struct may be encoded as a map, as a list (with its fields in declaration order),
+  /// or as nil.
   bool open_struct(StructKind& kind, uint32_t& entries) {
     kind = StructKind::nil;
     entries = 0;
@@ -58,7 +59,7 @@ class Reader {
     return (head & 1) == 0 ? take_be(2, entries) : take_be(4, entries);
   }
 
-  /// A string or map key: raw, str8 or bin; nil is the empty string.
+  /// Reads a string or a map key, in the form raw, str8 or bin. nil counts as the empty string.
   bool read_text() {
     listed_ = false;
     length_ = 0;
@@ -95,7 +96,7 @@ class Reader {
     return true;
   }
 
-  /// A byte field: what read_text accepts, or a list of integers 0..255.
+  /// Reads a byte field. It may have any form that read_text() accepts, or be a list of integers 0..255.
   bool read_bytes() {
     if (pos_ >= end_) return read_text();
     const uint8_t head = bytes_[pos_];
@@ -114,8 +115,8 @@ class Reader {
     return true;
   }
 
-  /// Copies the elements of the last byte field that was a list, `length()` bytes. They were read before, so
-  /// this cannot fail.
+  /// Call this if the last byte field was encoded as a list of integers. It copies the list's `length()` elements to
+  /// `out`. read_bytes() has validated them already, so this cannot fail.
   void unpack(uint8_t* out) const {
     Reader again(bytes_, start_, pos_);
     for (uint32_t i = 0; i < length_; i++) {
@@ -225,8 +226,8 @@ class Reader {
     bool negative = false;
   };
 
-  /// Length of the header for each type byte: the type byte, length, ext type and fixed-size payload. 0 for
-  /// c1, which is undefined.
+  /// Returns the length of a value's header, given its type byte. The header includes the type byte, the length field,
+  /// the ext type and any fixed-size payload. Returns 0 for the byte c1, which msgpack leaves undefined.
   static uint32_t header_bytes(uint8_t head) {
     static constexpr uint8_t kBytes[32] = {1, 0, 1, 1, 2, 3, 5, 3,  4,  6, 5, 9, 2, 3, 5, 9,
                                            2, 3, 5, 9, 3, 4, 6, 10, 18, 2, 3, 5, 3, 5, 3, 5};

@@ -85,7 +85,7 @@ class NodeStateWriter {
   }
 
  private:
-  /// The header of the map and the keys that come before the name.
+  /// Writes the header of the msgpack map, and the fields whose keys sort before that of the name.
   void begin(uint32_t keys, const Row& row, uint32_t incarnation, const Profile& profile) {
     const uint32_t layers = row.ext != 0 ? profile.layers() : 0;
     const bool has_start = row.ext != 0 && profile.start_ms() != 0;

@@ -78,7 +78,7 @@ class PacketCodec {
     return record_count_;
   }
 
-  /// Reads `nodes` node states from the inbox. Returns the relative offset after the last one, or -REJECT.
+  /// Reads `nodes` node states from the inbox. Returns the offset in the inbox at which the last one ends, or -REJECT.
   int32_t index_state(uint32_t from, uint32_t nodes) {
     using namespace layout;
     begin();
@@ -172,7 +172,7 @@ class PacketCodec {
     decoder_.scratch_top = first_scratch;
   }
 
-  /// Reads one datagram: its outermost layer, then its messages.
+  /// Reads one datagram. If it has a CRC, this verifies the CRC first, and then reads the messages inside.
   uint32_t open(uint32_t offset, uint32_t length) {
     using namespace layout;
     if (length == 0) return reject::empty;

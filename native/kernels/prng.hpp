@@ -29,7 +29,8 @@ inline void seed(uint32_t* words, uint32_t value) {
   for (int i = 0; i < 12; i++) next(words);
 }
 
-/// Uniform integer in [0, bound) for 0 < bound <= 2^21 (the twin's doubles are exact up to there).
+/// Returns a uniform integer in [0, bound), for 0 < bound <= 2^21. The TypeScript version calculates with doubles,
+/// which are exact only up to that bound.
 inline uint32_t below(uint32_t* words, uint32_t bound) {
   return static_cast<uint32_t>((uint64_t{next(words)} * bound) >> 32);
 }

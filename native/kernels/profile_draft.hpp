@@ -28,7 +28,8 @@ inline uint64_t read_start(std::span<const uint8_t> bytes) {
   return ms;
 }
 
-/// A profile in the interner. All fields are empty when its bytes are invalid.
+/// A view of the fields of a profile that is stored in the interner. All fields are empty when the stored bytes are
+/// invalid.
 struct Profile {
   std::span<const uint8_t> vsn;
   std::span<const uint8_t> address;  // port, IP length, IP
@@ -129,7 +130,7 @@ class ProfileDraft {
     return true;
   }
 
-  /// Uses the versions of a known profile when the record contained fewer than six bytes.
+  /// Copies the versions from the known profile if the alive record had fewer than six version bytes.
   void keep_versions(const Profile& known) {
     if (vsn_length_ >= kVsnBytes || known.vsn.size() != kVsnBytes) return;
     std::memcpy(bytes_ + layout::profile::vsn, known.vsn.data(), kVsnBytes);

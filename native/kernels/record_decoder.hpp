@@ -23,7 +23,7 @@ class RecordDecoder {
   uint32_t scratch_top = 0;
   /// Where the last body ended.
   uint32_t pos = 0;
-  /// After a compress body: the algorithm, and where the compressed bytes are.
+  /// Set when the body of a compress message was read: its algorithm, and the position of its compressed bytes.
   uint32_t algo = 0;
   uint32_t buf_offset = 0;
   uint32_t buf_length = 0;

@@ -63,7 +63,8 @@ class Input {
     const uint32_t low = u16();
     return low | (u16() << 16);
   }
-  /// The result has its own allocation, so that ASan detects an access outside of it.
+  /// Takes the next `count` bytes, or as many as are left. The result has its own allocation, so that ASan detects an
+  /// access outside of it.
   Bytes take(std::size_t count) {
     count = std::min(count, length_ - std::min(at_, length_));
     Bytes taken(bytes_ + at_, bytes_ + at_ + count);
@@ -91,7 +92,8 @@ inline uint32_t odd_word(Input& input) {
   }
 }
 
-/// Zeroed memory in its own allocation, with the given header words.
+/// An arena for a kernel under test. It has its own allocation, and is zeroed except for the header and the given
+/// words.
 class Memory {
  public:
   using Word = std::pair<uint32_t, uint32_t>;
@@ -118,7 +120,7 @@ class Memory {
   void save() { fresh_.assign(data(), data() + size_); }
   void reset() { std::memcpy(data(), fresh_.data(), size_); }
 
-  /// Changes one word, as other code of the process could do. Half of the changes hit the first 2 KiB, where
+  /// Corrupts one word of the arena, as other code of the process could. Half of the changes hit the first 2 KiB, where
   /// they do most harm.
   void damage(Input& input) {
     const uint32_t range = (input.u8() & 1) != 0 ? size_ : std::min(size_, 2048u);

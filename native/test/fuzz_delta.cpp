@@ -139,7 +139,7 @@ class Fixture {
     return std::equal(at, at + length, bytes.begin(), bytes.end());
   }
 
-  /// A block as another encoder could write it, row by row. Most of it is valid; sometimes it refers to a
+  /// Builds a block row by row, as another encoder might write it. The block is mostly valid, but sometimes refers to a
   /// wrong string or row.
   static Bytes written(Input& input) {
     using namespace layout;

@@ -1,5 +1,5 @@
-// Fuzz target of the digest: hashes of intact and damaged tables (as in fuzz_member_table), sketches from
-// others, and names that we may not have.
+// Fuzz target of the digest. It hashes intact and damaged tables (as in fuzz_member_table), decodes sketches as other
+// members might send them, and looks up names that the table may lack.
 
 #include "../kernels/digest.hpp"
 #include "fuzz_members.hpp"

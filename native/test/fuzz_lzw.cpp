@@ -50,7 +50,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
     check_round_trip(*decoder, *encoder, plain);
   }
   if (choice % 4 == 2) check_round_trip(*decoder, *encoder, Bytes(bytes + 1, bytes + length));
-  // Repeats the input, so that all codes are used up and the encoder starts again.
+  // Repeat the input until the encoder uses up all its codes and has to restart with an empty dictionary.
   if (choice % 64 == 3) {
     Bytes many;
     while (many.size() < 12000) {

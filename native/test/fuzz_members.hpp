@@ -1,4 +1,5 @@
-// A member table with its interners and a codec, for fuzz targets. It is so small that it gets full.
+// A member table with its interners and a codec, for fuzz targets. The table is small, so that fuzzing also reaches the
+// case of a full table.
 #pragma once
 
 #include <bit>
@@ -136,7 +137,8 @@ class Members {
     check();
   }
 
-  /// Makes one call; the input chooses which. Operation 0 is a datagram: flags, length (u16), bytes.
+  /// Performs one operation, which the next input byte selects. Operation 0 receives a datagram, which the input gives
+  /// as flags, length (u16) and bytes.
   void act(Input& input) {
     using namespace layout;
     switch (input.u8() % 16) {

@@ -78,7 +78,8 @@ export class ActorShard {
   }
 
   /**
-   * Redirects the waiting calls, so that a handoff waits only for the running method of each key, not for its backlog.
+   * Refuses the waiting calls with MOVED, which redirects their callers to the shard's next owner. A handoff then waits
+   * only for the running method of each key, not for its backlog.
    */
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
@@ -159,7 +160,7 @@ export class ActorShard {
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
-      // The state cannot be read. Refuse the waiting calls now, or each would wait for its own timeout.
+      // The actor's state could not be loaded. Refuse the waiting calls now, or each would wait for its own timeout.
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
@@ -193,7 +194,10 @@ function answerOf(error: unknown): Answer {
   throw error;
 }
 
-/** Rejects with MOVED when the mailbox is interrupted first. */
+/**
+ * Settles like `handler`, unless `mailbox.interrupt` is called first. In that case it rejects with MOVED and aborts the
+ * run.
+ */
 function interruptible(mailbox: Mailbox, run: Run, handler: Promise<Effect>): Promise<Effect> {
   return new Promise((resolve, reject) => {
     mailbox.interrupt = () => {

@@ -1,8 +1,8 @@
 import { HearsayError } from '../util/errors.ts';
 
 /**
- * A method throws it to refuse a call as an ordinary result: the state is unchanged, nothing is logged, and the call
- * rejects with an equal error. Its `code` is ERR_CALL_REFUSED.
+ * An actor's method throws this error to refuse a call as an ordinary result: the state is unchanged, nothing is
+ * logged, and the call rejects with an equal error. Its `code` is ERR_CALL_REFUSED.
  *
  * For example: `throw new CallRefused('too low', { min: lot.min })`.
  */

@@ -14,7 +14,7 @@ const storage = new AsyncLocalStorage<Run>();
 /** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
 /**
- * Runs that started outside AsyncLocalStorage because their method looked synchronous, but then returned a promise.
+ * The runs that started outside AsyncLocalStorage because their method looked synchronous, but then returned a promise.
  * Calls that they make later cannot be attributed to them, so outputGate() makes calls wait for all of these runs.
  */
 const untracked = new Set<Run>();

@@ -14,7 +14,10 @@ export class Deadline {
     this.#limitMs = limitMs;
   }
 
-  /** True while so many operations hang that another would only add to them. */
+  /**
+   * True while OVERDUE_MAX or more operations are still running past their time limit. Another one would probably hang
+   * too.
+   */
   get isSaturated(): boolean {
     return this.#overdue >= OVERDUE_MAX;
   }

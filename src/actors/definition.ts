@@ -25,7 +25,9 @@ const FORMS = {
 
 export type Method = (this: AlarmContext, state: unknown, ...args: unknown[]) => unknown;
 
-/** The validated options of a host. cluster.shards() validates the options that are passed on to it. */
+/**
+ * The validated options of a host. The options that are only passed on to cluster.shards() are validated there instead.
+ */
 export interface Definition {
   readonly name: string;
   readonly init: (key: string) => unknown;

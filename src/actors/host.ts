@@ -17,7 +17,7 @@ import { ALARM, decodeRequest, describeRequest } from './wire.ts';
 /** The part of a Cluster that actors use. */
 export type ActorsCluster = Pick<Cluster, 'shards' | 'self'>;
 
-/** What differs between a host with a store and one without. */
+/** The parts of a host that depend on whether it keeps its actors in a store or only in memory. */
 interface Storage {
   readonly callbacks: ShardsOptions<ActorShard> & { readonly [ACTOR_HOOKS]: HostHooks<ActorShard> };
   readonly nextAlarms: AlarmSource;
@@ -55,7 +55,8 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
       countActors,
     },
     open({ id, signal }, statesOf) {
-      // The shard may have been given up while `gain` waited for the store.
+      // This host may have given up the shard while the `gain` callback waited for the store. `signal` is then aborted
+      // already.
       const shard = new ActorShard(host, signal.aborted ? undefined : scheduler?.open(id, signal), statesOf);
       signal.addEventListener('abort', () => shard.close());
       return shard;

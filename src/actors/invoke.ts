@@ -66,7 +66,7 @@ function apply(
   const isAlarm = request === ALARM;
   const context = new MethodContext(key, run, host);
   const finish = (result: unknown): Effect => {
-    // Nobody gets the result of an alarm, so it need not be JSON.
+    // Nobody gets the result of an alarm, so the result need not be valid JSON.
     const answer = isAlarm ? NO_RESULT : bounded('result', encodeResult(result));
     if (run.deletes) return { answer, state: undefined };
     const json = bounded('state', toJson(state, 'state'));

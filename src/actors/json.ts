@@ -14,8 +14,9 @@ interface Problem {
 }
 
 /**
- * JSON.stringify() that throws a TypeError with the path of a value that JSON would change. Properties that
- * are undefined are left out, since they read the same afterwards.
+ * Like JSON.stringify(), but throws a TypeError if a value would not survive the round trip through JSON. The error
+ * names the value's path. Properties that are undefined are allowed and left out, because they still read as undefined
+ * after parsing.
  */
 export function toJson(value: unknown, root: string): string {
   if (typeof value === 'string' && PLAIN_TEXT.test(value)) return `"${value}"`;

@@ -1,11 +1,14 @@
 import type { ShardClock } from '../index.ts';
 
-/** Maximum number of loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
+/**
+ * Maximum number of concurrent loads from the store, so that a burst of calls for uncached keys cannot delay commits
+ * beyond their deadline.
+ */
 export const LOADS_MAX = 128;
 /**
  * New loads are refused once the oldest queued load has waited for this fraction of the time limit. Without this load
- * shedding, further calls would queue up at their callers. They would then be sent just before their timeout, and fail
- * with an unknown outcome.
+ * shedding, the backlog would grow until further calls had to queue at their callers. Those calls would be sent just
+ * before their timeout, and would fail with an unknown outcome.
  */
 const OVERLOAD_SHARE = 0.25;
 

@@ -10,7 +10,10 @@ export class MemoryStates implements States, Session {
   readonly #cache: StateCache;
   /** The size of what pack() would return, bytes. */
   #bytes = HEADER.length;
-  /** No alarm is due before this time, so most polls need no scan. */
+  /**
+   * No alarm is due before this time. A poll for an earlier time therefore need not scan the actors, and most polls are
+   * such polls.
+   */
   #noAlarmBefore = Number.NEGATIVE_INFINITY;
 
   constructor(packed: Uint8Array | undefined, clock: ShardClock, idleMs: number, isBusy: (key: string) => boolean) {

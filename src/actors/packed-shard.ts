@@ -60,9 +60,9 @@ export function unpack(packed: Uint8Array): Map<string, StoredActor> {
     else alarms.push([key[0], JSON.parse(json)]);
   }
   for (const [key, alarm] of alarms) {
-    // Skip an alarm whose actor is missing or already has one. Both can happen when the shard has passed through a
-    // release without alarms. Such a release deletes an actor without its alarm, and keeps the alarms of both copies in
-    // a merge, with the winner's first.
+    // Skip an alarm whose actor is missing or already has one. Both can happen when the shard has passed through a host
+    // whose hearsay release does not support alarms. When such a release deletes an actor, it leaves the alarm behind.
+    // When it merges two copies, it keeps the alarms of both, with the winner's first.
     const actor = actors.get(key);
     if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
   }

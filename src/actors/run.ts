@@ -14,7 +14,7 @@ const REJECTION_PAUSE_MS = 10;
 export class Run {
   /** Unique among all runs in the cluster. */
   readonly id: string;
-  /** The methods that wait for this run, followed by the run itself. */
+  /** The call chain: the running methods that wait for this run's result, followed by this run itself. */
   readonly chain: readonly Frame[];
   /** Set once the state was read. */
   session: Session | undefined;
@@ -44,8 +44,8 @@ export class Run {
   }
 
   /**
-   * False once the call is answered and the method has ended. This must be checked, because timers and sockets that the
-   * method has opened still find this run in AsyncLocalStorage afterwards.
+   * False once the call is answered and the method has ended. Code that gets a run from AsyncLocalStorage must check
+   * this, because timers and sockets that the method has opened still find this run in AsyncLocalStorage afterwards.
    */
   get isHeld(): boolean {
     return this.#holds > 0;

@@ -15,7 +15,10 @@ import {
 } from './store.ts';
 import { StoreHealth } from './store-health.ts';
 
-/** The operations of one host on its store, each within `timeoutMs`. A failure gives a warning and starts a probe. */
+/**
+ * Runs one host's operations on its store, and limits each to `timeoutMs`. When an operation fails, the host gives a
+ * warning and starts to probe the store (see StoreHealth).
+ */
 export class StoreClient {
   readonly health: StoreHealth;
   readonly #store: ActorStore;
@@ -43,7 +46,10 @@ export class StoreClient {
     this.health = new StoreHealth(port, clock, () => this.#probe());
   }
 
-  /** Rejects unless this host has the same store and `count` as the other hosts. `shard` must belong to this host. */
+  /**
+   * Rejects unless this host has the same store and `count` as the other hosts. `shard` must be a shard that this host
+   * owns.
+   */
   verify(shard: number): Promise<void> {
     this.#verification ??= this.#verify(shard).catch((error) => {
       this.#verification = undefined;
@@ -102,7 +108,10 @@ export class StoreClient {
     await this.nextAlarms([shard], 0, 1);
   }
 
-  /** Resolves with false when the other hosts have another store. */
+  /**
+   * Reads the store's identity and compares it with that of the other hosts. Resolves with false when they use a
+   * different store.
+   */
   async #identify(): Promise<boolean> {
     const { name, timeoutMs } = this.#definition;
     const identify = this.#store.identify?.bind(this.#store);

@@ -37,7 +37,7 @@ export class StoreHealth {
     return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();
   }
 
-  /** Probes until the store works. Resolves with whether it did so at once. */
+  /** Probes the store repeatedly until it works. Resolves after the first probe, with whether that probe succeeded. */
   probe(): Promise<boolean> {
     this.#firstProbe ??= new Promise((resolve) => void this.#probeUntilWorking(resolve));
     return this.#firstProbe;

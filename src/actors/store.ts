@@ -18,8 +18,8 @@ export interface StoredState {
 export type StateChanges = ReadonlyMap<string, StoredState | undefined>;
 
 /**
- * The database behind actors. It is the authority: gossip only routes calls (docs/actors.md). After `timeoutMs` the
- * host no longer waits for an operation, which should then free what it holds.
+ * The database behind actors. It is the authority: gossip only routes calls (docs/actors.md). The host stops waiting
+ * for an operation after `timeoutMs`. The operation should then release its connections and locks.
  */
 export interface ActorStore {
   /**
@@ -50,7 +50,10 @@ export interface StoredAlarm {
   readonly at: number;
   /** How often its handler has failed. */
   readonly failures: number;
-  /** When it runs next. That is later than `at` after a failure, and when `at` was in the past. */
+  /**
+   * When the alarm runs next. This is later than `at` if a run has failed, or if `at` was already past when the alarm
+   * was set.
+   */
   readonly dueAt: number;
 }
 
@@ -69,8 +72,8 @@ export interface NextAlarm extends Pick<StoredAlarm, 'dueAt'> {
 }
 
 /**
- * A store that keeps alarms too. Hosts with an `alarm` handler call these operations in place of load() and commit(),
- * which must leave alarms as they are.
+ * A store that keeps alarms too. Hosts with an `alarm` handler call this interface's operations in place of load() and
+ * commit(). The plain load() and commit() must leave alarms as they are.
  */
 export interface AlarmStore extends ActorStore {
   /** As load(), with the alarm. */

@@ -13,12 +13,14 @@ import { MOVED, Refusal } from './wire.ts';
  */
 const TRUSTED_MS = 1000;
 /**
- * Minimum time between acquiring a token and acquiring it back from another host, ms. Without this pause, the two sides
- * of a partition would keep taking the token from each other, and neither would make progress.
+ * After this host has acquired a shard's fencing token, it waits at least this long before it takes the token back from
+ * another host, ms. Without this pause, the two sides of a partition would keep taking the token from each other, and
+ * neither would make progress.
  */
 const CONTENDED_MS = 1000;
 /**
- * No further key is added to a commit once its states have this total length, so that it ends well within `timeoutMs`.
+ * No further key is added to a commit once its states have this total length, so that the commit ends well within
+ * `timeoutMs`.
  */
 export const COMMIT_CHARACTERS = 4 * 1024 * 1024;
 
@@ -29,7 +31,7 @@ export interface StoredShard {
   readonly idleMs: number;
   /** Aborts when the shard closes. From then on, this host must not take the token back from the new owner. */
   readonly signal: AbortSignal;
-  /** True while a call of this key has no answer, so its state may be uncommitted. */
+  /** True while a call of this key is still unanswered, which means that the key's state may not be committed yet. */
   isBusy(key: string): boolean;
 }
 
@@ -208,7 +210,7 @@ class FencedSession implements Session {
   }
 
   /**
-   * Resolves a commit with an unknown outcome. Acquiring a new token fences off the first attempt, in case it arrives
+   * Retries a commit whose outcome is unknown. Acquiring a new token fences off the first attempt, in case it arrives
    * late. If the new token directly follows ours, no other host has written since, and the same states can be written
    * again.
    */

@@ -13,8 +13,9 @@ import type { ActorCallOptions } from './types.ts';
 import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
 
 /**
- * The default timeout of a call, ms. It is longer than the timeouts of a method and of a commit together, so that the
- * caller gets the owner's error, which says which of the two has hung.
+ * The default timeout of a call, ms. It is longer than the timeouts of a method and of a commit together, so the
+ * actor's host times out first. The caller then gets the host's error, which says whether the method or the commit has
+ * hung.
  */
 const CALL_TIMEOUT_MS = 10_000;
 /** Maximum number of methods whose call options are cached. */

@@ -5,11 +5,14 @@ import type { ActorStore, AlarmStore } from './store.ts';
 export interface ActorContext {
   /** The key of the actor that the method runs on. */
   readonly key: string;
-  /** Deletes the actor and its alarm when the method returns. Its next call starts with `init`. */
+  /**
+   * Deletes the actor and its alarm when the method returns. The next call for this key gets a fresh state from `init`.
+   */
   delete(): void;
   /**
-   * Resolves when the state that the method was given is known to be current and stored. Await it before an effect
-   * outside of actors. Rejects with ERR_ABORTED when it is not; the call then fails and changes nothing.
+   * Resolves when the state that the method was given is known to be current and stored. Await it before a side effect
+   * outside of actors, such as sending an email. Rejects with ERR_ABORTED when the state cannot be confirmed; the call
+   * then fails and changes nothing.
    */
   confirmed(): Promise<void>;
   /** Aborts when the method has timed out, its state was not confirmed, or its shard has closed. */
@@ -54,7 +57,7 @@ export type ActorStub<Methods> = {
 
 /**
  * `never` for a state that is certainly not JSON, and otherwise `unknown`. The check is applied to the result type of
- * actors(). Applied to `init`, it would also reject every state whose type is generic.
+ * actors(). If it were applied to `init` instead, it would also reject every state whose type is generic.
  */
 export type IfJson<State> = [NonJsonPaths<State>] extends [never] ? unknown : never;
 
@@ -91,15 +94,18 @@ type NonJsonPaths<T, Path extends string = 'state', Depth extends unknown[] = []
             }[keyof T]
           : never;
 
-/** The definition of actors, which makes a member one of their hosts. All hosts need the same `count`. */
+/**
+ * The definition of actors. A member that passes it to actors() becomes one of their hosts. All hosts need the same
+ * `count`.
+ */
 export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'count' | 'quorum' | 'minUptimeMs'> {
   /** The state of a new actor: a JSON object or array. It is stored once a method has changed it. */
   readonly init: (key: string) => State;
-  /** What can be called. Only own properties count. A method that throws changes nothing. */
+  /** The methods that callers can invoke. Only own properties count. A method that throws changes nothing. */
   readonly methods: Methods & ActorMethods<State> & ThisType<AlarmContext>;
   /**
-   * Runs like a method when the actor's alarm is due, and clears the alarm unless it sets another. One that throws
-   * changes nothing, and runs again after 1 s; that pause doubles up to 5 minutes.
+   * Runs like a method when the actor's alarm is due, and clears the alarm unless the handler sets a new one. If the
+   * handler throws, it changes nothing and runs again after 1 s. That pause doubles with each failure, up to 5 minutes.
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
@@ -123,7 +129,10 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
    * store, and otherwise 10,000.
    */
   readonly takeoverMs?: number | undefined;
-  /** Without a store: gets each actor whose state this host discards. `state` is its parsed JSON. */
+  /**
+   * Called for each actor whose state this host discards. `state` is that state, parsed from JSON. It applies only to
+   * actors without a store.
+   */
   readonly onLoss?: ((key: string, state: unknown) => unknown) | undefined;
 }
 

@@ -11,7 +11,7 @@ export const ACTOR_BYTES_MAX = 1024 * 1024;
 /** Maximum number of characters of a key in a message. */
 const KEY_CHARACTERS = 100;
 
-/** A running method that waits for a call: its actor, and an id of that run. */
+/** One entry of a call chain: a running method that waits for a call. It names the method's actor and its run. */
 export type Frame = readonly [name: string, key: string, run: string];
 
 export interface Request {
@@ -55,13 +55,16 @@ export function describeRequest(key: string, text: string): string {
   }
 }
 
-/** `[method, args, timeoutMs, chain]`. Throws a TypeError for arguments that are not JSON. */
+/**
+ * Encodes a request as the JSON array `[method, args, timeoutMs, chain]`. Throws a TypeError for arguments that are not
+ * JSON.
+ */
 export function encodeRequest({ method, args, timeoutMs, chain }: Request): string {
   const list = args.map((value, i) => toJson(value, `arguments[${i}]`)).join();
   return `[${toJson(method, 'method')},[${list}],${timeoutMs},${chain.length === 0 ? '[]' : JSON.stringify(chain)}]`;
 }
 
-/** Throws for data that is no request, such as that of a plain ask(). */
+/** Parses a request. Throws when the data is not an actor request, for example the data of a plain ask() of shards. */
 export function decodeRequest(text: string): Request {
   const fields: unknown = JSON.parse(text);
   const [method, args, timeoutMs, chain] = Array.isArray(fields) ? fields : [];
@@ -74,7 +77,7 @@ function isFrame(frame: unknown): boolean {
   return Array.isArray(frame) && frame.length === 3 && frame.every((text) => typeof text === 'string');
 }
 
-/** `[]` or `[value]`. Throws a TypeError for a result that is not JSON. */
+/** Encodes a result as `[value]`, or as `[]` if it is undefined. Throws a TypeError for a result that is not JSON. */
 export function encodeResult(result: unknown): string {
   return result === undefined ? '[]' : `[${toJson(result, 'result')}]`;
 }

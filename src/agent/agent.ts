@@ -39,7 +39,7 @@ import { View } from './view/view.ts';
  * leave late would suspect the agent first.
  */
 const LINGER_MS = 300;
-/** The part of the time for leaving that is reserved for closing sockets, ms. */
+/** Of the total time that a leave may take, this much is reserved for closing sockets, ms. */
 const CLOSE_MS = 500;
 
 export interface AgentSetup {
@@ -178,7 +178,10 @@ export class Agent implements AgentContext {
     else if (this.#socket) await this.#former.keepIn(membersPath(this.cluster.name), this.files);
   }
 
-  /** Path for the unix socket. undefined when there is no place for it, as on a read-only file system. */
+  /**
+   * Prepares the folder for the unix socket, and returns the socket's path. Returns undefined when the socket cannot be
+   * created there, as on a read-only file system.
+   */
   async #prepareSocket(): Promise<string | undefined> {
     const { name } = this.cluster;
     const socket = socketPath(name);
@@ -246,7 +249,7 @@ export class Agent implements AgentContext {
     const changed = this.#settings.reload();
     const { values } = this.#settings;
     this.log.level = values.logLevel;
-    // The contents of the files may have changed even if their paths have not.
+    // Read the token and certificate files again. Their contents may have changed even if their paths have not.
     this.#server?.replaceTokens(readTokens(values));
     const hasNewCertificate = this.#server?.renewCertificate() ?? false;
     await this.#operations.reload(values);

@@ -122,8 +122,8 @@ export class AgentClient {
   }
 
   /**
-   * The answer now, and again whenever it has changed: a blocking query of Consul. Ends when the signal
-   * aborts.
+   * Yields the current answer, and then a new one after each change, by means of Consul's blocking queries. Ends when
+   * the signal aborts.
    */
   async *changes<T>(
     path: string,

@@ -31,8 +31,8 @@ export interface AgentContext {
   readonly version: string;
   readonly startedAt: number;
   /**
-   * 'joining' until the first attempt to find members is over, whether it found any or not; 'leaving' as soon
-   * as the agent ends. Ready means 'ready'.
+   * 'joining' until the first attempt to find members is over, whether it found any or not; 'leaving' as soon as the
+   * agent ends. The agent counts as ready only in the state 'ready'.
    */
   readonly state: 'joining' | 'ready' | 'leaving';
   /** Parts of the agent that have metrics of their own add themselves here. */
@@ -46,6 +46,9 @@ export interface AgentContext {
    * delivery counts.
    */
   broadcast(data: Uint8Array): Promise<Delivery>;
-  /** Leaves the cluster and ends the process. `isForGood`: the next start does not return to this cluster by itself. */
+  /**
+   * Leaves the cluster and ends the process. With `isForGood`, the agent does not rejoin this cluster automatically at
+   * its next start.
+   */
   leave(options?: { readonly isForGood?: boolean }): Promise<void>;
 }

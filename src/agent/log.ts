@@ -26,7 +26,7 @@ export class AgentLogbook implements AgentLog {
   readonly #print: (line: LogLine) => void;
   readonly #lines: LogLine[] = [];
   readonly #followers = new Set<(line: LogLine) => void>();
-  /** The number of lines about members in this second, by their text. */
+  /** The number of lines about members in the current second, for each message text. */
   readonly #alike = new Map<string, number>();
 
   constructor(level: LogLevel, print: (line: LogLine) => void) {
@@ -89,7 +89,7 @@ export class AgentLogbook implements AgentLog {
   }
 
   #write(level: LogLevel, fields: object, msg: string): void {
-    // The agent has one cluster, so its name in each line says nothing.
+    // Drop the field `cluster`. The agent has only one cluster, so the field would be the same in every line.
     const { cluster: _, err, ...others } = fields as Fields;
     const error = err instanceof Error ? { error: err.message } : {};
     const line: LogLine = { time: Date.now(), level, msg, ...others, ...error };
@@ -140,7 +140,10 @@ export interface LogLine {
   readonly [field: string]: unknown;
 }
 
-/** What the agent wrote to its log. The last 512 lines are kept at level debug, whichever level the agent prints. */
+/**
+ * The agent's logger, which also keeps its last 512 lines. It keeps lines of all levels down to debug, whichever level
+ * the agent prints.
+ */
 export interface AgentLog extends Logger {
   recent(level: LogLevel): readonly LogLine[];
   /** Calls `listener` for each new line; returns a function that ends this. */

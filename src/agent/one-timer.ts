@@ -43,7 +43,7 @@ export function withOneTimer(clock: Clock): Clock {
     after: (ms, task) => {
       const tick = Math.ceil((clock.now() + ms) / TICK_MS);
       const entries = due.get(tick) ?? new Set();
-      // A new closure, because the same task may be scheduled twice.
+      // Wrap the task in a new closure. The same task may be scheduled twice, and the Set would keep it only once.
       const entry = (): void => task();
       due.set(tick, entries.add(entry));
       plan(tick);

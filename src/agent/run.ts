@@ -21,11 +21,11 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   process.on('SIGINT', leave);
   process.on('SIGTERM', leave);
   process.on('SIGHUP', () => {
-    // SIGHUP usually means reload, but a terminal that closes sends it too.
+    // SIGHUP usually asks for a reload. But a terminal that closes sends it too, and then the agent must leave.
     if (process.stderr.isTTY && isTerminalGone()) leave('SIGHUP');
     else for (const agent of agents) void agent.reload().catch(() => undefined);
   });
-  // The agent keeps running when the reader of its log closes the pipe.
+  // Ignore write errors, so that the agent keeps running when the reader of its log closes the pipe.
   process.stderr.on('error', () => undefined);
   const code = await live(agents, setup, isDev, ending.signal);
   if (code === 0 && ending.signal.aborted && hasLookups()) {
@@ -37,7 +37,7 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   return code;
 }
 
-/** Starts the agents and waits for their end. `ending` cancels a start. */
+/** Starts the agents and waits for their end. Aborting `ending` cancels a start that is still in progress. */
 async function live(agents: Agent[], setup: AgentSetup, isDev: boolean, ending: AbortSignal): Promise<number> {
   const first = await Agent.start(isDev ? devSetup(setup, 'dev-1') : setup, ending).catch((error: HearsayError) => {
     if (error.code !== 'ERR_ABORTED') throw error;

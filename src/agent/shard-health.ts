@@ -12,14 +12,17 @@ const PAUSE_PER_MEMBER_MS = 200;
 /** The pause between two surveys while somebody watches the dashboard, ms. */
 const WATCHED_PAUSE_MS = 1500;
 
-/** Something has happened to shards. `name` is the host, or ''. */
+/** An event about shards. `name` is the host that it concerns, or '' if there is none. */
 export interface ShardEvent {
   readonly kind: Extract<LiveEventKind, 'unavailable' | 'available' | 'lost'>;
   readonly name: string;
   readonly text: string;
 }
 
-/** Surveys the shards of the cluster now and then, for the headline, the events and the metrics. */
+/**
+ * Periodically surveys the shards of the cluster. The results feed the dashboard's headline, its events and the
+ * metrics.
+ */
 export class ShardHealth {
   /** The latest survey. */
   all: readonly ShardsStatus[] = [];

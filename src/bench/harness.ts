@@ -92,7 +92,7 @@ export function measure(
   const subjects = backends.map((backend) => test.setup(backend));
   const samples = backends.map((): number[] => []);
   const roundMedians = backends.map((): number[] => []);
-  // In the first round the code is compiled, so it does not count.
+  // Round -1 is a warm-up, in which V8 compiles the code. Its time is not counted.
   for (let round = -1; round < options.rounds; round++) {
     // Reverse the order of the implementations in every other round, so that neither one always runs second.
     const turns = backends.map((_, i) => (round % 2 === 0 ? i : backends.length - 1 - i));

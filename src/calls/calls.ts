@@ -71,7 +71,7 @@ export class Calls {
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
   readonly #local = new Set<Request>();
   readonly #dirty = new Set<Channel>();
-  /** The memory of each accepted link when it was last counted. */
+  /** The bytes that each accepted link held when they were last counted. */
   readonly #held = new Map<Inbound, number>();
   #heldBytes = 0;
   #commands: LinkCommand[] = [];
@@ -125,8 +125,8 @@ export class Calls {
   }
 
   receive(events: readonly LinkEvent[]): void {
-    // Flush as soon as a full record's worth of data has arrived. If we waited for the end of a long turn of the event
-    // loop, each side would be idle while the other works.
+    // Send our pending output as soon as a full record's worth of input has arrived. If we waited for the end of a long
+    // turn of the event loop, each side would be idle while the other works.
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
@@ -148,7 +148,10 @@ export class Calls {
     }
   }
 
-  /** Call this when a member is dead or has left. Replies of one that has left may still be on their way. */
+  /**
+   * Call this when a member is dead or has left. A dead member's links are closed at once. The links to a member that
+   * has left are only retired, because its replies may still be on their way.
+   */
   onGone(member: string, hasLeft: boolean): void {
     for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
       if (!hasLeft) this.#close(link, 'it was declared dead');
@@ -157,13 +160,17 @@ export class Calls {
   }
 
   /**
-   * Later messages and probes to this member get a new link. Those that were already sent keep waiting on the old one.
+   * Retires the link for messages to this member, so that later messages and probes get a new link. Messages and probes
+   * that were already sent keep waiting for their receipts on the old link.
    */
   replaceLink(member: string): void {
     this.#forMessages.get(member)?.retire('the link is stalled');
   }
 
-  /** For how long the link for messages to this member has been opening, or waiting for its verification, ms. */
+  /**
+   * How long the link for messages to this member has been opening or awaiting its verification, ms. Returns 0 when the
+   * link is ready, or when there is none.
+   */
   unreadyMs(member: string): number {
     const link = this.#forMessages.get(member);
     if (!link || link.isRetired || (link.isOpen && !link.isInDoubt)) return 0;
@@ -175,10 +182,7 @@ export class Calls {
     return this.#until(() => !this.#current.some((link) => link.isWaiting), limitMs);
   }
 
-  /**
-   * Takes no more requests, in either direction. Resolves when the open ones have their replies, or after
-   * `limitMs`.
-   */
+  /** Stops sending and accepting requests. Resolves when the open requests have their replies, or after `limitMs`. */
   goodbye(limitMs: number): Promise<void> {
     this.#ending ??= 'this member is leaving';
     for (const channel of this.#channels.values()) {

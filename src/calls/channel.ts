@@ -20,7 +20,10 @@ export abstract class Channel {
     this.member = member;
   }
 
-  /** Takes the data of a record. Returns false when it breaks the protocol. */
+  /**
+   * Processes the data and the flow-control credit of a received record. Returns false when the record breaks the
+   * protocol.
+   */
   receive(data: Uint8Array, credit: number): boolean {
     this.windowBytes += credit;
     this.#creditBytes += data.length;

@@ -20,12 +20,18 @@ export const FRAME = {
   refusal: 2,
   /** A message without a reply. */
   message: 3,
-  /** Requests with a higher id than this frame's did not run, and never will. */
+  /**
+   * Announces that the sender accepts no more requests. Requests with a higher id than this frame's did not run, and
+   * never will.
+   */
   goodbye: 4,
 } as const;
 
 export const FRAME_HEAD_BYTES = 10;
-/** Longest body: the state of a shard, plus the header of its offer. */
+/**
+ * The longest frame body, bytes. It fits the largest state of a shard, plus the header of the message that offers this
+ * state to another host.
+ */
 export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;

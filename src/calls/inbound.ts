@@ -38,7 +38,9 @@ export class Inbound extends Channel {
     this.#port = port;
   }
 
-  /** Memory of incomplete and running requests, and of replies that the other side has not taken. */
+  /**
+   * The bytes that this link holds: incomplete and running requests, and replies that the other side has not read yet.
+   */
   get heldBytes(): number {
     return (
       this.reader.heldBytes +

@@ -23,7 +23,7 @@ export interface LeaseRequest {
 /** The send time of the latest probe that a member has confirmed. The engine writes it, and the program reads it. */
 export class Confirmation {
   readonly memory: SharedArrayBuffer;
-  /** The time in whole ms plus one, so that zeroed memory means "never". */
+  /** Holds the send time in whole ms, plus one. The offset lets zeroed memory mean "never". */
   readonly #cell: BigInt64Array;
 
   constructor(memory = new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT)) {

@@ -15,7 +15,10 @@ export const LINKS_MAX = 1024;
 
 /** A command from the calls half of a link to its socket half. */
 export type LinkCommand =
-  /** With `isForRequests` the link carries no messages, so it need not run on the engine's thread. */
+  /**
+   * Opens a link to a member. With `isForRequests`, the link carries only requests and no messages, so it need not run
+   * on the engine's thread.
+   */
   | { readonly kind: 'open'; readonly id: number; readonly member: string; readonly isForRequests: boolean }
   | {
       readonly kind: 'write';

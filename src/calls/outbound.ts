@@ -24,12 +24,12 @@ export class Outbound extends Channel {
   /** True when the link carries only requests, and no messages. */
   readonly isForRequests: boolean;
   isOpen = false;
-  /** True when the link takes no more requests. It is closed when the open ones have ended. */
+  /** True when the link takes no more requests. The link is closed once its open requests have ended. */
   isRetired = false;
   /** `usedMs` is when this link was last given a request, and `progressMs` is when it last wrote one. */
   usedMs: number;
   progressMs: number;
-  /** When something last arrived on it, or else when it was dialled. */
+  /** When something last arrived on the link. If nothing has arrived yet, when the link was dialled. */
   heardMs: number;
   /** When verify() last began. */
   verifiedMs = 0;
@@ -148,7 +148,10 @@ export class Outbound extends Channel {
     else if (kind === FRAME.refusal) this.#take(id)?.fail('it takes no such requests now', false);
   }
 
-  /** Writes the next request of a lane, if it may start. Returns false when the lane cannot move. */
+  /**
+   * Writes the next request of a lane (the queue of one service). Returns false when the lane is empty, or when its
+   * next request has to wait.
+   */
   #start(lane: Lane, messages: Request[]): boolean {
     const request = lane.waiting.first;
     if (!request) return false;

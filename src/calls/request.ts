@@ -6,8 +6,8 @@ export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];
 
 /**
- * Maximum number of requests of one service that wait for their replies on one link. More wait in the caller's
- * queue.
+ * Maximum number of requests of one service that wait for their replies on one link. Further requests wait in the
+ * caller's queue.
  */
 export const REQUESTS_OPEN_MAX = 1024;
 
@@ -21,7 +21,10 @@ export interface Failure {
 /** The body of a reply may be a view of a larger buffer. */
 export type Outcome = Uint8Array | Failure;
 
-/** Handles the requests of one service. It calls `reply` once; undefined says that nothing ran. */
+/**
+ * Handles the requests of one service. It must call `reply` once. Replying with undefined tells the caller that the
+ * request did not run.
+ */
 export type Handler = (from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void) => void;
 
 /** A request or message of this member. */

@@ -82,7 +82,7 @@ export function acceptAnyCase(command: Command): void {
   for (const inner of command.commands) acceptAnyCase(inner);
 }
 
-/** Consul and Serf write long flags with one dash: `-config-dir` becomes `--config-dir`. */
+/** Accepts long flags with one dash, as Consul and Serf write them: `-config-dir` becomes `--config-dir`. */
 export function withDoubleDashes(program: Command, words: readonly string[]): string[] {
   let command = program;
   let isValue = false;

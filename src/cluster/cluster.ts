@@ -153,7 +153,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
       true,
-      // Use the wall clock: it is read after each event, and is several times cheaper than the monotonic clock.
+      // Use the wall clock, because the batcher reads the time after each event and the monotonic clock is far slower.
       () => clock.wallMs(),
     );
   }
@@ -193,7 +193,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { settings, signal, logger } = resolved;
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
-    // map() is synchronous, so its code is loaded now, while the engine's thread starts.
+    // map() is synchronous and cannot await an import. So load its code now, while the engine's thread starts.
     const maps = import('./features/map-port.ts');
     maps.catch(() => undefined);
     cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#clock, signal);
@@ -464,12 +464,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#maps?.names ?? [];
   }
 
-  /** Counters, health and queue lengths; see ClusterStats. After the node has stopped: the last ones. */
+  /** Counters, health and queue lengths; see ClusterStats. After the node has stopped, returns the final values. */
   stats(): Promise<ClusterStats> {
     return this.#lastStats ?? this.#withOwnStats(this.#call('stats'));
   }
 
-  /** Diagnostics for operators: whether members agree and answer, why one was declared dead, how far an update is. */
+  /** Diagnostics for operators: whether members agree and answer, why one was declared dead, how updates spread. */
   readonly admin: ClusterAdmin;
 
   /** The keys of this node. rotate() changes those of all members. */
@@ -589,7 +589,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         else this.#logger[level]({ cluster: this.name, ...fields }, message);
       },
       error: (error) => {
-        // Stops before listeners get the error: they then see a cluster that has stopped, and iterators end.
+        // Stop before emitting the error, so that listeners see a stopped cluster and the event iterators end.
         void this.stop();
         this.#logger.error({ cluster: this.name, err: error }, error.message);
         this.emit('error', error);

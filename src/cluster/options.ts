@@ -16,8 +16,8 @@ export type Tuning = Overrides<TuningValues>;
 /** Options of `Cluster.start()`. With a function as `seeds`, their type is `ClusterOptions<SeedFunction>`. */
 export interface ClusterOptions<S extends Seeds = readonly string[]> {
   /**
-   * Name of this node, unique in the cluster, 1 to 512 bytes of UTF-8. Default: the host name. The port is
-   * added when it is not 7946, so that the processes of one host have different names. The address is added
+   * Name of this node, unique in the cluster, 1 to 512 bytes of UTF-8. Default: the host name. The port is added to the
+   * default name when it is not 7946, so that the processes of one host have different names. The address is added too
    * when a living member on another machine has the same name.
    */
   readonly name?: string | undefined;
@@ -142,7 +142,10 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    * only just stopped being a member is retried every second. Default 30000 (Serf's reconnect interval).
    */
   readonly rejoinIntervalMs?: number | undefined;
-  /** Stops the cluster (without a leave) when it aborts. During start(), this rejects with ERR_ABORTED. */
+  /**
+   * When this signal aborts, the cluster stops without a leave. If start() is still running, it rejects with
+   * ERR_ABORTED.
+   */
   readonly signal?: AbortSignal | undefined;
   /** A logger like pino. Default: no log. */
   readonly logger?: Logger | undefined;

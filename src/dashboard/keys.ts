@@ -24,7 +24,8 @@ export function onKey(event: KeyboardEvent): void {
     if (field) field.focus();
     else {
       go('events');
-      // The search field of that view exists only after the view was rendered.
+      // Wait for the next frame, because the search field of the new view exists only after that view has been
+      // rendered.
       requestAnimationFrame(() => searchField()?.focus());
     }
   } else if (key === 'p' && view === 'events' && picture.value) toggleHold(picture.value);

@@ -49,7 +49,10 @@ function apply(): void {
   palette.value = read();
 }
 
-/** Changes to the other scheme. It is remembered only while it differs from what the system prefers. */
+/**
+ * Switches between the light and the dark colour scheme. The choice is stored only while it differs from the system's
+ * preference.
+ */
 export function toggleScheme(): void {
   const next = !isDark.value;
   if (next === prefersDark.matches) localStorage.removeItem(SAVED);

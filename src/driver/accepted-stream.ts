@@ -25,12 +25,12 @@ export const WATCHERS_MAX = 8;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * One stream that the other side opened. Reads a message, writes the answer, and continues to read when the
- * engine says so. The other side has `tcpTimeoutMs` for its first message, and the same time again until
- * everything is answered and read. Nothing that it sends can extend this.
+ * One stream that the other side opened. Reads a message, writes the answer, and continues to read when the engine says
+ * so. The other side has `tcpTimeoutMs` for its first message, and then another `tcpTimeoutMs` for the rest of the
+ * exchange. Nothing that it sends can extend these deadlines.
  *
- * It answers with an error message in these cases: the frame is encrypted and we have no keys; it is plaintext and
- * encryption is required; it is too long; no key decrypts it; or its compression is corrupt. On any other error it
+ * This class answers with an error message in these cases: the frame is encrypted and we have no keys; it is plaintext
+ * and encryption is required; it is too long; no key decrypts it; or its compression is corrupt. On any other error it
  * closes the stream silently. Only the accepting side sends such error messages.
  */
 export class AcceptedStream {
@@ -234,7 +234,7 @@ export class AcceptedStream {
   }
 }
 
-/** True when only members with a key can be at the other end of a stream. */
+/** True when encryption is enforced, so that the other end of any valid stream must be a member with a key. */
 function isProven({ verifyIncoming, keyring }: EngineConfig): boolean {
   return verifyIncoming && (keyring?.size ?? 0) > 0;
 }

@@ -7,7 +7,10 @@ import { encodeEndpoints } from '../wire/endpoints.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { whyFailed } from './stream-problems.ts';
 
-/** The first and the longest pause between two attempts, ms. The pause doubles, so that blocked TCP costs little. */
+/**
+ * The first and the longest pause between two attempts to connect, ms. The pause doubles after each failure, so that
+ * the attempts cost little on a network that blocks TCP.
+ */
 const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
 /**
  * After a connection has closed, this many reconnects within PAUSE.firstMs are made without a pause. One is not enough:
@@ -21,8 +24,9 @@ const BLOCKED_MS = 5000;
 /**
  * Keeps an idle connection to one member, to detect its crash (protocol §24.10). When a process ends, its operating
  * system closes the connection gracefully and refuses the next one. A crash is reported to the engine only when both
- * happen, because a firewall also refuses connections, but resets the open one. The connection must also be end-to-end,
- * because a restarting proxy looks exactly like a crashed process.
+ * happen. A refusal alone could also come from a firewall, but a firewall resets the open connection instead of closing
+ * it gracefully. The connection must also be end-to-end, because a restarting proxy looks exactly like a crashed
+ * process.
  */
 export class CrashWatch {
   readonly target: WatchTarget;

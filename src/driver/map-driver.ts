@@ -10,7 +10,10 @@ const TICK_MS_MIN = 5;
 /** What the maps of a node need from it. */
 export interface MapDriverPort extends MemberSource, MapProblems, Pick<ReplicatorOptions, 'kernel' | 'seed'> {
   readonly clock: Clock;
-  /** Announces that this node has maps. Once `done` is called, every change of a member is reported. */
+  /**
+   * Announces to the other members that this node has maps. Once `done` is called, the node reports every membership
+   * change to the MapDriver.
+   */
   announce(done: () => void): void;
   /** Sends a map replication message to a member. `sent` is called with the result; omit it if you do not need that. */
   send(message: StateMessage, sent?: (isWritten: boolean) => void): void;
@@ -42,7 +45,9 @@ export class MapDriver {
     this.#peers = new PeerTracker(port, this.#replicator.peers);
   }
 
-  /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
+  /**
+   * Opens a map, or returns the open one. For a map that is already open, pass no options. Throws ERR_ARGUMENT_INVALID.
+   */
   open(name: string, options?: MapOptions): ReplicatedMap {
     const isNew = !this.#replicator.isOpen(name);
     const map = this.#replicator.open(name, options);
@@ -64,7 +69,7 @@ export class MapDriver {
     this.#replicator.receive(this.#now(), from, bytes);
   }
 
-  /** Takes all members from the table, without waiting for their events. */
+  /** Reads all members directly from the member table, without waiting for the events about them. */
   readMembers(): void {
     if (!this.#isAnnounced) return;
     this.#peers.noteAll();

@@ -23,14 +23,17 @@ export class NodeDriver {
   readonly engine: GossipEngine;
   readonly #world: NodeWorld;
   readonly #streamBytesMax: number;
-  /** Created for the first stream, because a process may simulate thousands of nodes. */
+  /** Created only when the first stream is needed. That saves memory in a process that simulates thousands of nodes. */
   #openStreams: NodeStreams | undefined;
   /** The program's side of its links. Without it, links of the program are refused. */
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
   #openLayerLinks: LayerLinks | undefined;
   #leases: LeaseProbes | undefined;
-  /** Enables the watch connection. Set it in environments where the end of a process closes its connections. */
+  /**
+   * Enables the watch connection, which detects the crash of another member (see CrashWatch). Set it in environments
+   * where the end of a process closes its connections.
+   */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
   /**
@@ -115,8 +118,8 @@ export class NodeDriver {
   }
 
   /**
-   * The system refused to send to this address. This can be reported during drain(), so the consequences are
-   * handled later.
+   * Called when the system has refused to send to this address. The call may come in the middle of drain(), so the
+   * refusal is processed later.
    */
   unreachable(to: Address): void {
     if (this.#isStopped) return;

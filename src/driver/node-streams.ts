@@ -54,8 +54,8 @@ export class NodeStreams {
   }
 
   /**
-   * Prepares a request, one turn at a time. As with complete(), `done` is not called when `isOver` returns true or the
-   * node has stopped.
+   * Runs the preparation of a request, one step per turn of the event loop, and then calls `done`. As with complete(),
+   * `done` is not called when `isOver` returns true or the node has stopped.
    */
   prepare(request: StreamRequest, isOver: () => boolean, done: () => void): void {
     if (request.preparation?.next().done !== false) {

@@ -113,7 +113,7 @@ export class OpenedStream {
     }
     this.#isTaking = true;
     const begun = turn((nowMs) => engine.handleStreamReply(nowMs, this.#request.id, message, true));
-    // A received state is merged to its end, even after the deadline.
+    // Once the other side's state has arrived, merge all of it, even if the deadline passes in the meantime.
     this.#streams.complete(
       begun,
       () => false,

@@ -29,8 +29,8 @@ type Taker = (made: Made | Error) => void;
 
 /**
  * Encodes our full state for a stream. Concurrent requests share one encoded and compressed copy, which is cached until
- * the member table changes. Without this sharing, each request of 29 bytes could make us encode a hundred thousand
- * members. Only one state is encoded at a time, and the work is spread over several turns.
+ * the member table changes. Without this sharing, each incoming request, which needs only 29 bytes, could make us
+ * encode a hundred thousand members. Only one state is encoded at a time, and the work is spread over several turns.
  */
 export class OwnState {
   readonly #engine: GossipEngine;

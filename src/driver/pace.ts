@@ -29,7 +29,10 @@ export class Pace {
     if (!this.#isPausing) this.#work();
   }
 
-  /** Runs the first step of a SlicedTask now, and queues each further step like a piece of work from next(). */
+  /**
+   * Runs a SlicedTask to its end, and passes the result to `done`. The first step runs now, and each further step is
+   * queued with next().
+   */
   finish<T>(work: SlicedTask<T>, done: (result: T) => void): void {
     const step = work.next();
     if (step.done) done(step.value);

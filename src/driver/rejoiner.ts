@@ -10,8 +10,8 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
  */
 export const SOUGHT_AT_ONCE = 32;
 /**
- * The pings of a round are paced so that a full list of failed members takes this fraction of an interval. It equals
- * the shortest pause between rounds, so a round ends before the next one begins.
+ * The pings of a round are paced so that pinging a full list of failed members takes this fraction of the rejoin
+ * interval. That time equals the shortest pause between rounds, so a round ends before the next one begins.
  */
 const ROUND_SHARE = 0.75;
 /**
@@ -55,7 +55,7 @@ export class Rejoiner {
     this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
   }
 
-  /** True while we remember a failed member. Otherwise onEvent() does not need to be given joins. */
+  /** True while we remember a failed member. While it is false, the caller need not pass join events to onEvent(). */
   get hasFailed(): boolean {
     return this.#failed.size > 0;
   }

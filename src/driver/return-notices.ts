@@ -1,6 +1,9 @@
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Members that return within this time are notified in one batch, ms. By then the others list them as alive too. */
+/**
+ * Members that return within this time are notified in one batch, ms. The delay also gives the rest of the cluster time
+ * to list them as alive again.
+ */
 const HOLD_MS = 1000;
 /** About this many members notify each returned member, so that one notice arrives whatever the size of the cluster. */
 const TELLERS = 8;

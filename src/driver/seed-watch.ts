@@ -3,7 +3,9 @@ import { type Address, formatAddress, sameHost } from '../util/address.ts';
 import { rejoinPauseMs } from './failed-members.ts';
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Pause between two quick rounds, ms. The first pause is RETRY_FIRST_MS, and doubles up to this value. */
+/**
+ * Pause between two quick rounds (see SeedWatch), ms. The first pause is RETRY_FIRST_MS, and doubles up to this value.
+ */
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
@@ -12,8 +14,8 @@ const RETRY_FIRST_MS = 250;
  */
 export const SEED_WATCHERS = 3;
 /**
- * About this many members take part in the round of each interval. The number is high so that a seed is contacted even
- * if only a few members have it in their configuration.
+ * In each rejoin interval, about this many members of the cluster try to contact their seeds. The number is high so
+ * that a seed is contacted even if only a few members have it in their configuration.
  */
 export const SEED_ASKERS = 256;
 /** Maximum number of addresses that a round asks at the same time. It is also the total limit for a quick round. */
@@ -25,7 +27,7 @@ export const JOINS_AT_A_TIME = 8;
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
-/** After the first answer, the first join waits this long for the other seeds, ms. */
+/** Once one seed has answered, the first join waits at most this long for the other seeds, ms. */
 const OTHERS_MS = 200;
 
 /** The addresses behind seeds. */
@@ -191,7 +193,8 @@ export class SeedWatch {
 
   #again(isThorough: boolean): void {
     if (this.#hasLoss) {
-      // The member behind an alias may be the one that has gone, so ask each alias once more.
+      // A member has failed or left, and it may be the one behind an alias (see ALIAS_ANSWERS). So lower each alias's
+      // count of answers, which makes us ask it once more.
       for (const [address, count] of this.#answers) this.#answers.set(address, Math.min(count, ALIAS_ANSWERS - 1));
       this.#hasLoss = false;
     }
@@ -246,7 +249,10 @@ export class SeedWatch {
     this.#ask(round);
   }
 
-  /** Joins through the waiting addresses, a few at a time, unless they belong to living members by then. */
+  /**
+   * Joins through the waiting addresses, a few at a time, and skips any address that belongs to a living member by the
+   * time its turn comes.
+   */
   #ask(round: Round): void {
     const { engine, turn } = this.#port;
     while (round.credit > 0 && !this.#isStopped) {

@@ -47,8 +47,8 @@ export class StreamBudget {
   }
 
   /**
-   * Starts a stream from `host`. When the stream has to end, `refuse` is called once and must free its
-   * memory.
+   * Opens the memory account of a new stream from `host`. When the stream has to end, `refuse` is called once and must
+   * free its memory.
    */
   open(host: string, refuse: () => void): StreamAccount {
     const entry: Entry = { host, refuse, bytes: 0, isFixed: false, answer: undefined };

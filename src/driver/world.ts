@@ -22,7 +22,7 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   readonly jobs: StreamJobs;
   /** Sends a datagram. The bytes are only valid during the call. */
   send(to: Address, bytes: Uint8Array): void;
-  /** All datagrams of this turn have been passed to send(). */
+  /** Called when all datagrams of this turn have been passed to send(), so that they can be sent as a batch. */
   flush(): void;
   /** Opens a stream. `done` is called once, in a later turn. */
   connect(to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void;
@@ -30,7 +30,7 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   onEvent(event: GossipEvent): void;
   /** A link of the engine was closed because the other side has broken the protocol. */
   onLinkFault?(fields: object, message: string): void;
-  /** Calls NodeDriver.wake(dueMs) when the clock says `dueMs`. Only the latest call counts. */
+  /** Calls NodeDriver.wake(dueMs) when the clock says `dueMs`. Each call of wakeAt() replaces the previous one. */
   wakeAt(dueMs: number): void;
   /** The engine has no more requests in this turn. */
   onTurnEnd(): void;

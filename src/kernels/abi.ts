@@ -17,7 +17,7 @@ export function ownAbi(): Abi {
 /**
  * Lists the differences between two sets of constants, one human-readable line each. The loader refuses an addon that
  * differs: it was built from other sources, so it would lay out the arenas differently. C++ defines only those
- * constants of `protocol` that it uses, so a missing one is not a difference.
+ * constants of `protocol` that it uses. So a protocol constant that the addon lacks does not count as a difference.
  */
 export function abiDifferences(theirs: Abi, ours: Abi = ownAbi(), protocol: Abi = constants): string[] {
   const a = flatten(theirs);

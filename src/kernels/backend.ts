@@ -47,7 +47,7 @@ export interface Backend {
   readonly reason: string;
   readonly mapRecords: MapRecords;
   /**
-   * Creates an AES-GCM cipher. It is the addon's where the process exports OpenSSL, and otherwise that of
+   * Creates an AES-GCM cipher. It uses the addon's implementation if the process exports OpenSSL, and otherwise
    * `node:crypto`.
    */
   readonly createCipher: (key: Uint8Array) => Cipher;
@@ -95,8 +95,8 @@ const NAME_BYTES = 32;
 const PROFILE_BYTES = 64;
 
 /**
- * Sizes of the codec for the datagrams of one turn: one batch of recvmmsg with datagrams of one or two
- * Ethernet frames.
+ * Sizes of the codec that decodes the datagrams of one turn. They fit one recvmmsg batch in which each datagram is as
+ * large as one or two Ethernet frames.
  */
 export const TURN_CODEC_SIZES = {
   packetCapacity: 64,
@@ -116,7 +116,8 @@ const QUEUE_SIZES = {
 } as const;
 
 /**
- * Queue sizes for thousands of engines in one process: a tenth of the memory. An engine that needs more grows.
+ * Initial queue sizes for running thousands of engines in one process. They need a tenth of the usual memory. An engine
+ * that needs more enlarges its queue.
  */
 const COMPACT_QUEUE_SIZES = {
   // Do not make this smaller: growing costs as much as a dozen updates, and all engines would grow at the same moment.

@@ -36,7 +36,10 @@ export const CHANGE_KIND = {
   /** The member became alive, or an alive member has a new address, new metadata or a new incarnation. */
   alive: 1,
   suspect: 2,
-  /** Another member also suspects a suspect. The engine decides whether this counts. */
+  /**
+   * Another member also suspects a member that is already suspect. The engine decides whether this counts as a
+   * confirmation.
+   */
   confirm: 3,
   /** Dead or left; `status` says which. */
   dead: 4,
@@ -63,7 +66,7 @@ export const CHANGE_FLAG = {
   stallChanged: 32,
   /** The change is about the local member. */
   self: 64,
-  /** Another process has the member's name now: its start time differs. The row has a new generation. */
+  /** A new process has taken over the member's name, as a different start time shows. The row has a new generation. */
   restarted: 128,
 } as const;
 
@@ -97,7 +100,7 @@ export const PICK = {
   suspect: 2,
   dead: 4,
   left: 8,
-  /** Choose members that we have never heard from only when there are not enough others. */
+  /** Prefer members that we have heard from directly. Others are chosen only when there are not enough of those. */
   heardFirst: 16,
 } as const;
 
@@ -109,7 +112,10 @@ interface Kernel {
   /** Views of the arena. setArena() replaces them. */
   readonly u8: Uint8Array;
   readonly u32: Uint32Array;
-  /** Continues in a larger arena made by a grown...Arena() function of arenas/. The old one is no longer used. */
+  /**
+   * Switches the kernel to a larger arena, made by one of the grown...Arena() functions in arenas/. The old arena is no
+   * longer used.
+   */
   setArena(arena: Arena): void;
 }
 
@@ -175,8 +181,9 @@ export interface PacketCodec extends Kernel {
   indexState(from: number, nodes: number): number;
 
   /**
-   * Skips up to `count` (at most 2^20) msgpack structs at the start of `source`. Stops before one that is
-   * incomplete, malformed or longer than `bytesMax`. Returns their number times 2^32, plus their bytes.
+   * Skips up to `count` (at most 2^20) msgpack structs at the start of `source`. Stops before one that is incomplete,
+   * malformed or longer than `bytesMax`. The result packs two numbers: (number of skipped structs) x 2^32 + (their
+   * total length in bytes).
    */
   skipStructs(source: Uint8Array, count: number, bytesMax: number): number;
 
@@ -211,10 +218,10 @@ export interface MemberTable extends Kernel {
    * effects are listed in OUT (outCount; reset by each call). Returns the number of records that are done. When it is
    * less than `count`, `need` says what to enlarge (or that OUT must be emptied) before the next call.
    *
-   * The engine runs callbacks (alive filter and CIDR filter) before this call, and sets RECORD_FLAG.refused.
-   * A refutation raises TABLE.incarnation and our own row here; the engine adds the health penalty and sends
-   * the message. A suspicion that starts sets ROW_FLAG.suspicion. One that ends clears it, and the change
-   * says so.
+   * The engine runs callbacks (alive filter and CIDR filter) before this call, and sets RECORD_FLAG.refused. For a
+   * refutation, merge() raises the incarnation in TABLE.incarnation and in our own row; the engine adds the health
+   * penalty and sends the message. When a suspicion starts, merge() sets ROW_FLAG.suspicion. When it ends, merge()
+   * clears that flag and sets CHANGE_FLAG.suspicionEnded in the listed change.
    */
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
@@ -230,8 +237,8 @@ export interface MemberTable extends Kernel {
 
   /**
    * Applies an accusation of our own, as merge() does for a received one. It accuses the member in `slot` at
-   * `incarnation`; `kind` is MESSAGE.suspect or MESSAGE.dead. (While TABLE.leaving is set, dead about our own slot
-   * means that we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
+   * `incarnation`; `kind` is MESSAGE.suspect or MESSAGE.dead. (While TABLE.leaving is set, MESSAGE.dead about our own
+   * slot means that we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence?: number): number;
 
@@ -241,10 +248,10 @@ export interface MemberTable extends Kernel {
   slotOf(nameId: number): number;
 
   /**
-   * Returns the next slot to probe (§11.1), or -1 when there is none. Walks the probe list and skips
-   * ourselves, dead and left members. At the end of the list it removes rows that have been dead or left for
-   * longer than `reapAfterMs` (§14.3; CHANGE_KIND.reap in OUT), shuffles the list and starts again. When OUT
-   * is full, removing continues at the next end of the list.
+   * Returns the next slot to probe (§11.1), or -1 when there is none. Walks the probe list and skips ourselves, dead
+   * and left members. At the end of the list it removes rows that have been dead or left for longer than `reapAfterMs`
+   * (§14.3; CHANGE_KIND.reap in OUT), shuffles the list and starts again. If OUT gets full, the remaining rows are
+   * removed the next time that the walk reaches the end of the list.
    */
   nextProbe(nowMs: number, reapAfterMs: number): number;
 
@@ -261,21 +268,21 @@ export interface MemberTable extends Kernel {
   /** Sets our own capability flags in our row. The incarnation stays the same. */
   setOwnExt(ext: number, nowMs?: number): void;
   /**
-   * Notes capability flags that the member itself has sent (ping, ack). Returns 1 if they were newer and a
-   * change was listed, else 0.
+   * Notes capability flags that the member itself has sent (ping, ack). Returns 1 if the flags were newer than the
+   * known ones, so that a change was listed, and else 0.
    */
   noteExt(slot: number, ext: number, nowMs?: number): number;
 
   /**
-   * Writes members as push/pull node states (§7.6) into `out` from `at`, in the order of their slots: `count`
-   * slots from `first` on, by default all. The key "Hs" is written for members with capability flags.
-   * Returns the end offset, or -(bytes needed in all) when `out` is too small.
+   * Writes members as push/pull node states (§7.6) into `out` from `at`, in the order of their slots: `count` slots
+   * from `first` on, by default all. The key "Hs" is written for members with capability flags. Returns the end offset,
+   * or -(the length that `out` must have) when `out` is too small.
    */
   encodeState(out: Uint8Array, at: number, first?: number, count?: number): number;
 
   /**
-   * Writes a ROW_COPY of each slot into `out` from `at`. Returns the end index, or -(words needed in all)
-   * when `out` is too small; what follows `at` is then undefined.
+   * Writes a ROW_COPY of each slot into `out` from `at`. Returns the end index, or -(the length that `out` must have)
+   * when `out` is too small; the content of `out` from `at` on is then undefined.
    */
   copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number;
 }
@@ -311,8 +318,9 @@ export interface BroadcastQueue extends Kernel {
   /**
    * Queues updates for the changes that merge() has listed, starting at change `first`. It takes only the changes that
    * the engine has marked (CHANGE.update). `codec` holds the records that caused the changes. An alive message is
-   * written from the row, an accusation names the accuser of its record. Uses the section `in`. When an update does not
-   * fit, it evicts other entries if `mayEvict` is set, and stops otherwise. Returns the first change that is not done.
+   * encoded from the member's row. An accusation takes its accuser from the record that caused the change. Uses the
+   * section `in`. When an update does not fit, it evicts other entries if `mayEvict` is set, and stops otherwise.
+   * Returns the index of the first change that was not handled.
    */
   relay(table: MemberTable, codec: PacketCodec, first: number, mayEvict: boolean): number;
 
@@ -366,8 +374,8 @@ export interface Digest extends Kernel {
   rangeSums(bits: number): number;
 
   /**
-   * Writes a sketch of all items into `out` from `at`. It has `cells` cells of DIGEST_CELL_BYTES each (a
-   * multiple of 4, at most cellCapacity). Returns the end offset, or -(bytes needed in all).
+   * Writes a sketch of all items into `out` from `at`. It has `cells` cells of DIGEST_CELL_BYTES each (a multiple of 4,
+   * at most cellCapacity). Returns the end offset, or -(the length that `out` must have).
    */
   sketch(cells: number, out: Uint8Array, at: number): number;
 
@@ -379,9 +387,9 @@ export interface Digest extends Kernel {
   peel(cells: number, source: Uint8Array, at: number): number;
 
   /**
-   * Lists in `slots` all rows, dead ones included, whose name half is among the first `count` names, in order
-   * of slots. Names without a row move to the front of `names`, each once; DIGEST.unmatched is their number.
-   * Returns the number of slots.
+   * Lists in `slots` all rows, dead ones included, whose name half is among the first `count` names, in order of slots.
+   * The names that match no row are moved to the front of `names`, without duplicates, and DIGEST.unmatched counts
+   * them. Returns the number of slots.
    */
   match(count: number): number;
 }
@@ -426,7 +434,10 @@ export interface MapRecords {
    * after the last one, or -REJECT (truncated, malformed); then `fields` is undefined.
    */
   index(message: Uint8Array, at: number, count: number, fields: Int32Array): number;
-  /** Adds the position and the fingerprint of each record. `key` has the four words of the map's hash key. */
+  /**
+   * Computes the position and the fingerprint of each record, and writes them into `fields`. `key` has the four words
+   * of the map's hash key.
+   */
   hash(message: Uint8Array, key: Int32Array, count: number, fields: Int32Array): void;
 }
 

@@ -64,7 +64,9 @@ export const CHAIN_MAX = 64;
 /** The result of intern() for a string whose hash chain is full. Never an id. */
 export const CROWDED = 0xffffffff;
 
-/** Interner: header 64, sub-header 64, heads, buckets, entries, heap. */
+/**
+ * The layout of an Interner's arena, in order: header (64 bytes), sub-header (64 bytes), heads, buckets, entries, heap.
+ */
 export const INTERNER = {
   bucketCount: 64, // power of two, >= 2 x capacity
   heapBytes: 68, // size of the heap section
@@ -93,7 +95,10 @@ export const INTERNER_ENTRY = {
  * equals that of the interner.
  */
 
-/** PacketCodec: header 64, sub-header 64, packets, records, bytes (inbox), scratch. */
+/**
+ * The layout of a PacketCodec's arena, in order: header (64 bytes), sub-header (64 bytes), packets, records, bytes
+ * (inbox), scratch.
+ */
 export const CODEC = {
   recordCapacity: 64,
   inboxBytes: 68,
@@ -155,7 +160,10 @@ export const RECORD_FLAG = {
   refused: 1,
 } as const;
 
-/** MemberTable: header 64, sub-header 128, journal, out, picks, rows, order, slotOf. */
+/**
+ * The layout of a MemberTable's arena, in order: header (64 bytes), sub-header (128 bytes), journal, out, picks, rows,
+ * order, slotOf.
+ */
 export const TABLE = {
   selfSlot: 64, // slot + 1 of the local member, 0 = none yet
   incarnation: 68, // own incarnation counter (the last one used)
@@ -241,8 +249,8 @@ export const ROW_FLAG = {
   /** We have heard from the member itself. Written by the engine. */
   heard: 4,
   /**
-   * Somebody claims other metadata of the member at the same incarnation. One of the two versions is wrong, and only
-   * the member knows which. Cleared by the engine when it asks the member.
+   * We have received different metadata for the member at the incarnation that we know. One of the two versions is
+   * wrong, and only the member knows which. Cleared by the engine when it asks the member.
    */
   disputed: 8,
   /** The EVIDENCE bits of a dead member. */
@@ -268,12 +276,13 @@ export const ROW_COPY = {
   words: 11,
 } as const;
 /**
- * order: u32 per row, the probe list with `live` members. slotOf: u32 per name id, slot + 1. picks: u32 each.
+ * Three sections are plain u32 arrays. `order` is the probe list, with `live` entries. `slotOf` holds slot + 1 for each
+ * name id. `picks` holds the slots that sample() has chosen.
  */
 
 /**
- * BroadcastQueue: header 64, sub-header 128, requests, packets, finished, items, entries, order x 2, index,
- * heap, in, out.
+ * The layout of a BroadcastQueue's arena, in order: header (64 bytes), sub-header (128 bytes), requests, packets,
+ * finished, items, entries, order x 2, index, heap, in, out.
  */
 export const QUEUE = {
   nextId: 64, // f64, starts again at 1 when the queue is empty
@@ -305,7 +314,7 @@ export const QUEUE = {
   queuedCount: 172, // messages that were queued, since creation (wraps)
   requestsOffset: 192,
 } as const;
-/** A packet to fill: its capacity, and which message comes first. */
+/** A request to fill one packet: how many bytes of broadcasts it may take, and which message goes first. */
 export const QUEUE_REQUEST = {
   leadOffset: 0, // relative to the section `in`: a message that goes first (ping, ack...)
   leadLength: 4, // 0 = none
@@ -352,12 +361,16 @@ export const QUEUE_ITEM = {
   stride: 24,
 } as const;
 /**
- * finished: u32 tokens. order: per lane a list of u32 entry indices, at most 2 x capacity, which is sorted
- * when a packet is filled. index: u32 entry + 1, open addressing by key with linear probing, from bucket (key
- * x 0x9e3779b1 mod 2^32) >> (32 - log2(indexBuckets)) on.
+ * Three sections are plain u32 arrays. `finished` holds tokens. `order` holds a list of entry indices for each lane;
+ * the list has at most 2 x capacity entries, and is sorted when a packet is filled. `index` is a hash table from key to
+ * entry + 1, with linear probing. The search for a key begins at bucket (key x 0x9e3779b1 mod 2^32) >> (32 -
+ * log2(indexBuckets)).
  */
 
-/** Digest: header 64, sub-header 64, items, ranges, own cells, their cells, names, slots, lookup. */
+/**
+ * The layout of a Digest's arena, in order: header (64 bytes), sub-header (64 bytes), items, ranges, own cells, their
+ * cells, names, slots, lookup.
+ */
 export const DIGEST = {
   key: 64, // four words: SipHash key of names and profiles
   salt: 80, // mixed into the state half of every item
@@ -371,8 +384,8 @@ export const DIGEST = {
   itemsOffset: 128,
 } as const;
 /**
- * An item: u32 state half (0 = not compared), u32 name half (0 = free row). A range: u64 sum. A name: u32
- * name half. Lookup: u32 name, u32 flags.
+ * The layout of an item: a u32 state half (0 = not compared) and a u32 name half (0 = free row). The other sections are
+ * simpler. A range is a u64 sum, a name is a u32 name half, and a lookup entry is a u32 name with u32 flags.
  */
 export const DIGEST_ITEM = { state: 0, name: 4, stride: 8 } as const;
 /**
@@ -381,7 +394,10 @@ export const DIGEST_ITEM = { state: 0, name: 4, stride: 8 } as const;
  */
 export const DIGEST_CELL = { state: 0, name: 4, check: 8, count: 12, stride: 16 } as const;
 
-/** Delta: header 64, sub-header 64, slots, out, columns, dictionary, buckets. */
+/**
+ * The layout of a Delta's arena, in order: header (64 bytes), sub-header (64 bytes), slots, out, columns, dictionary,
+ * buckets.
+ */
 export const DELTA = {
   blockBytes: 64, // size of out
   dictionaryCapacity: 68, // power of two
@@ -424,7 +440,10 @@ export function align8(bytes: number): number {
   return (bytes + 7) & ~7;
 }
 
-/** One record of a map's message (MapRecords). Indexes of 32-bit words; places are offsets in the message. */
+/**
+ * One record of a map's message (MapRecords). The values are indexes of 32-bit words. Fields that locate bytes hold
+ * offsets into the message.
+ */
 export const MAP_RECORD = {
   writer: 0, // its number in the message, from 0 up in the order of first appearance
   writerAt: 1,
@@ -444,7 +463,7 @@ export const MAP_RECORD = {
   high: 15,
   words: 16,
 } as const;
-/** The limits of such a record, and of their number in a message. */
+/** The limits of a map record (MAP_RECORD), and the maximum number of records in one message. */
 export const MAP_LIMIT = {
   records: 1024,
   keyBytes: 4096,

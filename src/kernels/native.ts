@@ -35,8 +35,9 @@ const ownFile = import.meta.url === undefined ? '' : fileURLToPath(import.meta.u
 const packageRoot = /^(.*[\\/])((src|modules)[\\/]kernels|dist[\\/](cjs|esm|cli))[\\/][^\\/]+$/.exec(ownFile)?.[1];
 
 /**
- * Detects the C library. Linux has two (glibc and musl), and a binary for one does not run with the other. With musl,
- * the list of loaded files contains its loader. (`process.report` knows it too, but takes a hundred times as long.)
+ * Detects the C library. Linux has two (glibc and musl), and a binary for one does not run with the other. musl is
+ * recognized by its loader in the list of files that this process has loaded. (`process.report` also names the C
+ * library, but takes a hundred times as long.)
  */
 function libc(): string {
   try {

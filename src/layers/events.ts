@@ -20,7 +20,10 @@ export function decodeRequestEvent(event: Uint8Array): RequestEvent {
   return { id: input.f64(), body: input.rest() };
 }
 
-/** Takes the place of a request's id in a progress event of `broadcast` or `topics`: 0 f64 | done f64 | size f64 */
+/**
+ * A progress event of `broadcast` or `topics` begins with this value, where a request event has its id. Its form is: 0
+ * f64, done f64, size f64.
+ */
 export const PROGRESS_ID = 0;
 
 export function encodeProgressEvent(done: number, size: number): Uint8Array {

@@ -1,7 +1,7 @@
 import type { LayerKind } from '../protocol/layer.ts';
 import { LINKS_LAYER, MESSAGING_BIT } from '../wire/constants.ts';
 
-/** Announces that a member accepts links (src/driver/links). It has no messages. */
+/** A layer without messages. By running it, a member announces that it accepts links (src/driver/links). */
 export const links: LayerKind<undefined> = {
   id: LINKS_LAYER,
   name: 'links',

@@ -69,7 +69,8 @@ class Maps implements Layer {
       return;
     }
     const member = this.#port.find(to);
-    // It does no harm when the member has left in the meantime: the next exchange uses another member.
+    // The member may have left in the meantime. That does no harm, because the next anti-entropy exchange uses another
+    // member.
     if (member === undefined) answer(new Error('not a member'));
     else {
       if (!this.#port.has(member)) this.#port.emit(Uint8Array.of(0, NOTE.noLayer), member);

@@ -27,17 +27,17 @@ import { Search } from './search.ts';
 /** The number of core members to which a leaf attaches. */
 const LINKS = 2;
 /**
- * The number of broadcast ids that are remembered. It is more than core members keep, so that no broadcast is delivered
- * twice.
+ * The number of broadcast ids that are remembered. It exceeds the number of broadcasts that a core member keeps, so
+ * that a resent broadcast is not delivered twice.
  */
 const SEEN_MAX = 2 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
- * A leaf that has lost its core member asks the next one for the broadcasts that it may have missed. It goes back this
- * many ms before the lost member's last answer, because that member may have failed before it forwarded them. It never
- * goes back further than DOUBT_MS before the leaf first attached, because earlier broadcasts were not meant for this
- * leaf.
+ * A leaf that has lost its core member asks the next one for the broadcasts that it may have missed. The requested
+ * period begins this many ms before the lost member's last answer, because that member may have received broadcasts
+ * that it never forwarded. The period never begins earlier than DOUBT_MS before the leaf first attached, because
+ * earlier broadcasts were not meant for this leaf.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */
@@ -70,7 +70,10 @@ export interface LeafPort {
   emit(event: LeafEvent): void;
 }
 
-/** `data` is the answer, or the text of the error. undefined: nobody has answered in time. */
+/**
+ * Receives the outcome of a request. `data` is the answer, or the text of the error. It is undefined when no core
+ * member has answered in time.
+ */
 export type LeafAnswerer = (isDone: boolean, data: Uint8Array | undefined) => void;
 
 interface Request {
@@ -140,7 +143,10 @@ export class LeafEngine {
   #aloneMs: number | undefined;
   #isOver = false;
   #nowMs = 0;
-  /** Nothing is done before this time. It is set after a late timer, so that waiting answers are read first. */
+  /**
+   * The engine handles no timers before this time. It is set after a timer has fired late, so that the answers that
+   * wait in the socket are read first.
+   */
   #patientMs = 0;
   /** When a core member first accepted us. */
   #startedMs: number | undefined;
@@ -330,7 +336,7 @@ export class LeafEngine {
     return Math.max(0, count);
   }
 
-  /** Returns false when the message makes no sense, or comes from the wrong node. */
+  /** Handles a received message. Returns false when it is invalid or comes from an unexpected node. */
   #open(nowMs: number, from: Address, body: Uint8Array): boolean {
     if (body[0] === PEER.partial) return this.#neighbours.receive(nowMs, from, body.subarray(1), this.cores);
     if (body[0] === PEER.cores) return this.#takeAdvice(nowMs, new ByteReader(body.subarray(1)));
@@ -419,8 +425,8 @@ export class LeafEngine {
       if (request.link !== link) continue;
       request.link = undefined;
       // The member at this link may already have run the request, so mark the retry as a repeat. The exception is a
-      // guide (see CoreLink.isGuide) that we release on purpose. It still works, so its result is the same as the next
-      // core member's.
+      // guide (see CoreLink.isGuide) that we detach from on purpose. Such a guide has not failed, so its result is the
+      // same as the next core member's.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);
@@ -485,7 +491,10 @@ export class LeafEngine {
     return true;
   }
 
-  /** Handles a list of other core members, in our order of preference, which is derived from our name. */
+  /**
+   * Handles a core member's list of other core members. The list is in our order of preference, which is derived from
+   * this leaf's name.
+   */
   #learn(nowMs: number, link: CoreLink, fields: ByteReader): void {
     const places = placesOf(fields);
     if (places.length === 0) return;
@@ -503,7 +512,7 @@ export class LeafEngine {
     if (ids.length > 0) this.#doubts.push({ link, ids: ids.slice(), dueMs: nowMs + DOUBT_MS });
   }
 
-  /** Asks for the broadcasts that have not come in the meantime. */
+  /** Requests the announced broadcasts that have still not arrived after DOUBT_MS. */
   #fetch(nowMs: number): void {
     if (this.#doubts.length === 0) return;
     const due = this.#doubts.filter(({ dueMs }) => dueMs <= nowMs);

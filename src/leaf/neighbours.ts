@@ -16,7 +16,10 @@ export const PEER = { partial: 64, cores: 65 } as const;
 
 /** Longest broadcast among leaves. It travels in one packet. */
 export const PAYLOAD_BYTES_MAX = 1200;
-/** Maximum number of lists of core members per second that we send to other leaves, and that we accept from them. */
+/**
+ * Rate limits for the lists of core members that leaves send each other: how many we send per second
+ * (NOTICES_PER_SECOND), and how many we accept (ADVICE_PER_SECOND).
+ */
 export const NOTICES_PER_SECOND = 20;
 const ADVICE_PER_SECOND = 1;
 
@@ -32,7 +35,8 @@ export interface NeighboursPort {
 
 /**
  * Connects this leaf to other leaves while no core member can be reached. A few of them are our neighbours, and
- * broadcasts travel from neighbour to neighbour. A leaf that finds a core member sends its address to the others.
+ * broadcasts travel from neighbour to neighbour. A leaf that finds a core member sends that member's address to the
+ * other leaves.
  */
 export class Neighbours {
   readonly #port: NeighboursPort;

@@ -7,7 +7,10 @@ import { bytesOf } from '../util/bytes.ts';
 const ROUND_MS = 300;
 /** Core members that are asked in one round, at most. */
 const ROUND_MAX = 8;
-/** A core member without an answer counts as silent after this time, ms. Others are asked in the meantime. */
+/**
+ * A core member that has not answered for this long counts as silent, ms. The leaf does not wait that long before it
+ * asks other core members.
+ */
 const TRIAL_MS = 5000;
 /** How many times a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */
 const ATTEMPTS = 3;
@@ -82,7 +85,9 @@ export class Search {
     this.dueMs = nowMs;
   }
 
-  /** Asks more core members. `attached`: those that need not be asked. */
+  /**
+   * Asks more core members to accept us. `attached` lists the ones that have accepted us already, which are skipped.
+   */
   tick(nowMs: number, wanted: number, attached: readonly Address[]): void {
     const { timeout } = this.#port;
     for (const [key, trial] of this.#trials) {
@@ -161,7 +166,7 @@ export class Search {
     const known = new Set([...attached.map(formatAddress), ...this.#trials.keys()]);
     const first: Address[] = [];
     const last: Address[] = [];
-    // All leaves have the same seed addresses, so each leaf asks them in a different random order.
+    // All leaves have the same seed addresses. To spread the load, each leaf asks them in its own random order.
     const seeds = this.seeds.map((address) => ({ address, luck: this.#port.random() }));
     seeds.sort((a, b) => a.luck - b.luck);
     for (const address of [...this.#places, ...seeds.map(({ address }) => address)]) {

@@ -35,7 +35,7 @@ function threadOf(index: number, threads: number): number {
   return index % threads;
 }
 
-/** `ports` has one for each thread, or one for each node. */
+/** Returns the address of a node. `ports` has either one port for each thread, or one for each node. */
 export function addressOf(index: number, ports: readonly number[]): Address {
   return { ip: ipOf(index), port: ports[threadOf(index, ports.length)] as number };
 }

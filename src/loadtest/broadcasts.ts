@@ -4,7 +4,10 @@ import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 
 /** The payload of broadcasts. It is incompressible, so that it appears unchanged in a packet and can be found there. */
 const TEXT = Buffer.from(Uint8Array.from({ length: 1000 }, (_, i) => (i * i * 7919) >> 3));
-/** Copies are recognized by the end of the text. There may be membership updates in the same packet. */
+/**
+ * A packet that carries a broadcast is recognized by searching it for this end of the text, because the packet may also
+ * contain membership updates.
+ */
 const END = TEXT.subarray(-16);
 
 /**
@@ -17,7 +20,7 @@ export function timedMessage(sentMs: number): Uint8Array {
   return message;
 }
 
-/** Counts when broadcasts reach the nodes, and when their senders know it. */
+/** Counts how long broadcasts take to reach the nodes, and how long their senders wait for the delivery report. */
 export class Broadcasts {
   #counts = newCounts();
   /** The send time of each message that has no report yet, keyed by its sender and request. */

@@ -102,7 +102,7 @@ function tracePlot({ trace, nodes }: LoadTestReport): string {
   const least = trace.map(([ms, min]) => [(ms - fromMs) / 1000, Number.isFinite(min) ? min : 0] as const);
   const most = trace.map(([ms, , , max]) => [(ms - fromMs) / 1000, max] as const);
   const lowest = Math.min(nodes, ...least.map(([, min]) => min));
-  // The axis does not start at 0 when few nodes fail, because one failure in a hundred would be invisible.
+  // When few nodes fail, the y axis starts above 0. On an axis from 0, one failure in a hundred would be invisible.
   const bottom = lowest > nodes / 2 ? Math.max(0, lowest - Math.ceil((nodes - lowest + 1) / 2)) : 0;
   const lines = [
     { style: 'a', label: 'most at any node', points: most },

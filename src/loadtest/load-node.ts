@@ -29,7 +29,10 @@ export interface LoadNode extends NodeView {
    */
   urgentMs: number;
   periodicMs: number;
-  /** True when the engine led its slice at the end of its last turn. */
+  /**
+   * True when the engine was the leader of its slice of the ring at the end of its last turn. A leader forwards updates
+   * to the members of its slice.
+   */
   isLeader: boolean;
   /** The index of the first entry in the table's journal that has not been counted yet. */
   journalRead: number;

@@ -38,7 +38,10 @@ import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
 import { metaOfNode } from './zones.ts';
 
-/** Some nodes of a load test on one thread. Each has the engine and driver of production, and all share a clock. */
+/**
+ * Runs one thread's share of the nodes of a load test. Each node uses the production engine and driver, and all share a
+ * clock.
+ */
 export class LoadThread {
   readonly #input: ThreadInput;
   readonly #backend: Backend;
@@ -237,7 +240,7 @@ export class LoadThread {
     this.#heartbeats.setClock(this.#time.nowMs);
   }
 
-  /** Lets each node join through one of the seeds, `atOnce` at the same time. */
+  /** Lets each node join through one of the seeds. At most `atOnce` joins run at the same time. */
   join(seeds: readonly number[], atOnce: number): void {
     this.#pendingJoins = this.#nodes.filter(({ index }) => !seeds.includes(index));
     const next = (): void => {
@@ -299,7 +302,7 @@ export class LoadThread {
     this.#tally.faulty = this.#faults.concerned;
   }
 
-  /** One node sends a message to all. Does nothing when the node belongs to another thread. */
+  /** Makes the node with this index broadcast a message. Does nothing when the node belongs to another thread. */
   broadcast(index: number): void {
     const node = this.#byIndex[index];
     node?.driver.turn((now) => {
@@ -474,8 +477,9 @@ export class LoadThread {
   }
 
   /**
-   * Fires the timers that are due. It runs every few ms, in which thousands of nodes accumulate dozens of timers. If
-   * more are due than one call handles, it yields to the event loop, so that arriving packets are read in between.
+   * Fires the timers that are due. This method runs every few ms, and with thousands of nodes, dozens of timers become
+   * due in that time. If more are due than one call handles, it yields to the event loop, so that arriving packets are
+   * read in between.
    */
   #wake(): void {
     if (this.#stopped) return;
@@ -536,7 +540,7 @@ export class LoadThread {
 }
 
 const NONCES = systemNonces();
-/** Space for a heartbeat between nodes with the longest names, encrypted. */
+/** The space for one heartbeat, bytes. It fits an encrypted heartbeat between the nodes with the longest names. */
 const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** How often #rejoin() picks the nodes that try to reconnect to failed members, ms. */

@@ -18,7 +18,7 @@ export interface LoadTestReport {
   readonly packets: 'dgram' | 'batched' | 'simulated';
   readonly start: string;
   readonly seed: number;
-  /** The requested duration. Scenarios that kill nodes end when all others know. */
+  /** The requested duration. A scenario that kills nodes ends when all live nodes have declared them dead. */
   readonly durationMs: number;
   /** Time until every node saw every other one, ms; undefined when this did not happen in time. */
   readonly joinMs: number | undefined;
@@ -42,7 +42,10 @@ export interface LoadTestReport {
   readonly accused: number;
   readonly suspicions: number;
   readonly refutations: number;
-  /** One entry per second: ms; fewest, mean and most members that live nodes see; packets per second. */
+  /**
+   * One entry per second. Its five numbers are the time in ms; the minimum, mean and maximum number of members that a
+   * live node sees; and the packets per second.
+   */
   readonly trace: readonly (readonly [number, number, number, number, number])[];
   /**
    * Number of live nodes at the end, how many members they see, and whether all see exactly the live nodes.

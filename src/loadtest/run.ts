@@ -28,7 +28,10 @@ export interface LoadTestOptions {
   readonly start: 'acquainted' | 'join';
   readonly durationMs: number;
   readonly settleMs: number;
-  /** Let some spare nodes fail before the measurement. Default no. */
+  /**
+   * Let some spare nodes fail before the measurement, so that V8 has compiled the code that handles failures. Default
+   * no.
+   */
   readonly rehearse?: boolean;
   /** Encrypt all traffic. Default no. */
   readonly keys?: boolean;
@@ -106,7 +109,8 @@ export function scenarioOf(name: string): Scenario {
 
 /** Throws ERR_ARGUMENT_INVALID with the estimate when this machine does not have enough memory. */
 export function checkMemory(nodes: number, platform = process.platform, hasZones = false): void {
-  // macOS keeps hardly any page free, and does not report those that it could reclaim.
+  // On macOS, use a share of the total memory. That system keeps hardly any page free, and does not report the pages
+  // that it could reclaim.
   const available = platform === 'darwin' ? DARWIN_SHARE * totalmem() : freemem();
   const needed = estimateBytes(nodes, hasZones);
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
@@ -172,7 +176,7 @@ class LoadFleet implements Stage {
     this.#resetCounters();
     this.#cpu = process.cpuUsage();
     const measuredFromMs = performance.now();
-    // The nodes pause while their counters are read, and then have to catch up.
+    // Resetting the counters pauses the nodes, so give them time to catch up.
     await this.wait(RESET_MS);
     await scenario.run(this, durationMs);
     const samples = await this.#sample(true);
@@ -377,8 +381,8 @@ class LoadFleet implements Stage {
       const worker = new Worker(new URL('../../dist/cli/loadtest-worker.js', import.meta.url), {
         ...workerOptions(process.env),
         workerData: input,
-        // Tables are outside of the heap, and most other objects are short-lived. With a larger young generation, fewer
-        // of them are copied.
+        // The member tables are outside the JavaScript heap, and most other objects are short-lived. With a larger
+        // young generation, more of those objects die before the garbage collector has to copy them.
         resourceLimits: { maxOldGenerationSizeMb: 4096, maxYoungGenerationSizeMb: YOUNG_MB },
       });
       worker.on('message', (message: FromThread) => {

@@ -8,7 +8,7 @@ export interface Stage {
    * dead.
    */
   kill(indices: readonly number[], areDeclarationsExpected?: boolean): void;
-  /** All nodes join through the first one. Ends when all see all, or after the time limit. */
+  /** Makes all nodes join through the first one. Resolves when every node sees all others, or after the time limit. */
   joinAll(limitMs: number): Promise<void>;
   restart(indices: readonly number[]): void;
   pause(indices: readonly number[], ms: number): void;
@@ -21,7 +21,7 @@ export interface Stage {
   pick(count: number): number[];
   /** Waits this long. */
   wait(ms: number): Promise<void>;
-  /** Waits until every live node has declared every killed one dead, or the time is over. */
+  /** Waits until every live node has declared every killed one dead, or until `limitMs` has passed. */
   untilDeclared(limitMs: number): Promise<void>;
   /** Waits until every live node sees exactly the live ones. Returns false when the time is over first. */
   untilViews(limitMs: number): Promise<boolean>;

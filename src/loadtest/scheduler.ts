@@ -12,7 +12,10 @@ const PAUSED_PACKETS_MAX = 256;
  */
 const TURNS_MAX = 24;
 const LEADER_TURNS = 12;
-/** Each call of run() gives one turn to periodic work that is overdue by this much, so that it cannot starve, ms. */
+/**
+ * Periodic work has the lowest priority. To keep it from starving, each call of run() gives one turn to periodic work
+ * that is overdue by at least this much, ms.
+ */
 const WAIT_MS_MAX = 1000;
 
 /**
@@ -71,8 +74,8 @@ export class Scheduler {
   }
 
   /**
-   * Puts the node into a wheel for its due time, unless it is there already. Otherwise a late node would be
-   * added once per packet.
+   * Puts the node into a timer wheel at its due time, unless it is there already. Without that check, an overdue node
+   * would be added again for each packet that it receives.
    */
   schedule(node: LoadNode): void {
     const { dueMs, engine } = node;
@@ -138,7 +141,8 @@ export class Scheduler {
     if (node.urgentMs <= nowMs) node.urgentMs = NEVER_MS;
     if (node.periodicMs <= nowMs) node.periodicMs = NEVER_MS;
     this.deliver(node);
-    // The node is often not due any more, because most timers belong to probes that were answered in the meantime.
+    // Often the node is no longer due, because its timer was for a probe that has been answered in the meantime. In
+    // that case, only reschedule it.
     if (node.dueMs > nowMs) {
       this.schedule(node);
       return;

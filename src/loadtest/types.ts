@@ -1,7 +1,10 @@
 import type { BackendName } from '../kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 
-/** Latencies are counted per millisecond, up to a minute. Longer ones are in the last group. */
+/**
+ * The size of a latency histogram. It has one bucket per millisecond up to a minute, and longer latencies go into the
+ * last bucket.
+ */
 export const LATENCY_BUCKETS = 60_001;
 
 /** Input for one thread. */

@@ -10,7 +10,7 @@ import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
  * delayed.
  */
 export const ALARM_POLL_MS = 2000;
-/** Maximum number of alarms of one poll. Each shard gets an equal share, so that none can starve another. */
+/** Maximum number of alarms that one poll fetches. Each shard gets an equal share, so that none can starve another. */
 export const POLL_ALARMS_MAX = 16_384;
 export const SHARD_ALARMS_MIN = 16;
 /** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */

@@ -4,7 +4,7 @@ import type { NextAlarm } from '../store.ts';
 import type { AlarmMonitor } from './monitor.ts';
 
 /**
- * A host keeps the alarms that are due within this time in memory, ms. It is longer than two poll intervals, so one
+ * A host keeps an alarm in memory once it is due within this time, ms. It is longer than two poll intervals, so one
  * failed poll delays no alarm.
  */
 export const HORIZON_MS = 5000;
@@ -71,7 +71,8 @@ export class ShardAlarms {
     this.#timers.delete(key);
     if (dueAt !== this.#polled.get(key)) this.#polled.delete(key);
     if (dueAt === undefined || this.#isClosed || dueAt - wallMs() > HORIZON_MS) return;
-    // A timer may fire early, and the wall clock may have gone back.
+    // Check the wall clock again when the timer fires, because a timer may fire early, and the wall clock may have been
+    // set back.
     const fire = (): void => (wallMs() < dueAt ? this.plan(key, dueAt) : void this.#run(key, dueAt));
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }

@@ -26,7 +26,10 @@ const LANES = 2;
  */
 const QUICK_TRIES = 3;
 const PAUSE_MAX_MS = 400;
-/** Maximum number of tries on connections that turn out to be dead. Each failure removes one from the pool. */
+/**
+ * Maximum number of tries on connections that turn out to be dead. Each failed try removes one dead connection from the
+ * pool.
+ */
 const CONNECTION_TRIES = 32;
 const LOCK_NOT_AVAILABLE = '55P03';
 /** The SQLSTATE codes of a serialization failure and a deadlock. */
@@ -129,7 +132,7 @@ export class Batcher {
     this.#open = this.#open.filter((open) => open !== batch);
   }
 
-  /** Schedules the sending, so that the calls of this turn of the event loop share a statement. */
+  /** Schedules the sending for later, so that all operations from this turn of the event loop can share a statement. */
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
@@ -160,7 +163,9 @@ export class Batcher {
     return quick.length < LANES || !this.#open.includes(batch);
   }
 
-  /** Rejects the operations that are too late to be sent. Returns false when none is left. */
+  /**
+   * Rejects the operations whose deadline for sending has passed. Returns false when the batch has no operations left.
+   */
   #expire(batch: Batch, nowMs: number): boolean {
     const isLate = ({ due }: Operation): boolean => due.sendMs <= nowMs;
     if (batch.operations.some(isLate)) {
@@ -191,7 +196,7 @@ export class Batcher {
     if (this.#unsent.size > 0) this.#plan();
   }
 
-  /** Resolves with false when the connection must be closed. */
+  /** Runs a batch's statement on a connection. Resolves with false when the connection must be closed afterwards. */
   async #query(batch: Batch, connection: Connection, endMs: number): Promise<boolean> {
     if (!this.#expire(batch, performance.now())) return true;
     const { statement, name, operations } = batch;

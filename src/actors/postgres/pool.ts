@@ -1,4 +1,4 @@
-// The connections of the program's pool, and what their errors say about a statement.
+// Takes connections from the program's pool, and tells from an error whether the statement may have been committed.
 
 /** The part of a `pg` Pool that the store needs. A PGlite instance has it too. */
 export interface PostgresPool {

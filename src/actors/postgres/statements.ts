@@ -67,7 +67,7 @@ export const CREATE_TABLES: Statement<undefined> = {
 
 /**
  * Creates the table of alarms, which only hosts with alarms need. Neither index starts with `name`. If both did, the
- * planner could pick the wrong index for a name that its statistics do not cover yet.
+ * planner could pick the wrong index for a value of `name` that its statistics do not cover yet.
  */
 export const CREATE_ALARMS: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -179,8 +179,8 @@ export const NEXT_ALARMS: Statement<{
 
 /**
  * The SQL of a commit. The fencing token is checked for each shard separately. FOR SHARE serializes the commit with
- * ADVANCE_TOKEN: the commit waits for one that is running and then tests the token again, and one that starts later
- * waits for the commit.
+ * ADVANCE_TOKEN: if ADVANCE_TOKEN is running, the commit waits for it and then tests the token again. An ADVANCE_TOKEN
+ * that starts later waits for the commit.
  *
  * The DELETE joins on the whole primary key instead of filtering by `name = $1`. With that filter, the planner would
  * read all rows of a name that its statistics do not cover yet.

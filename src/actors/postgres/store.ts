@@ -89,7 +89,9 @@ export function postgresStore(pool: PostgresPool): ActorStore {
   return store;
 }
 
-/** The same JSON in ASCII, for a database whose encoding lacks characters. */
+/**
+ * Escapes all non-ASCII characters in a JSON text, for a database whose encoding cannot hold every Unicode character.
+ */
 function escaped(json: string): string {
   const hex = (unit: string): string => unit.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
   return json.replace(/[\u0080-\uffff]/g, (unit) => `\\u${hex(unit)}`);

@@ -48,7 +48,10 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
   ];
 }
 
-/** Treats an error of the cluster as a client error. The error's message says what to do. */
+/**
+ * Runs a route, and turns an error that the cluster throws into an HTTP client error (4xx). The error's message tells
+ * the client what to do.
+ */
 export async function refusing(run: () => Promise<HttpResponse>): Promise<HttpResponse> {
   try {
     return await run();

@@ -7,7 +7,7 @@ import type { Route } from '../http/port.ts';
 import { parameter } from '../http/query.ts';
 import { refusing } from './actions.ts';
 
-/** A line of the answer to `POST /v1/hearsay/prune`. The last one has `pruned`. */
+/** One progress line in the streamed answer to `POST /v1/hearsay/prune`. Only the last line has the field `pruned`. */
 export interface PruneLine {
   readonly done: number;
   readonly total: number;

@@ -30,7 +30,9 @@ export interface BlockingQuery<T = unknown> {
   readonly read: () => T;
   /** Derives an index from the answer, where that is possible. The index may grow while the answer is unchanged. */
   readonly indexOf?: (answer: T) => number | undefined;
-  /** While the answer is an empty list, it also depends on every subject with this prefix. */
+  /**
+   * While the answer is an empty list, a change of any subject with this prefix also counts as a change of the answer.
+   */
   readonly subjectWhenEmpty?: string;
   /** Writes the answer. Default JSON.stringify(). */
   readonly toJson?: (answer: T) => string;
@@ -70,7 +72,7 @@ export class BlockingQueries {
   readonly #watched = new PrefixIndex<Topic>();
   /** Subjects that have changed and are not processed yet. */
   readonly #changed = new Set<string>();
-  /** Counts the calls of notice(). A cached answer is read again only after this count has grown. */
+  /** Counts the calls of notice(). A cached answer is recomputed only after this count has grown. */
   #changes = 0;
 
   constructor(clock: Clock) {
@@ -122,8 +124,8 @@ export class BlockingQueries {
   }
 
   /**
-   * Evicts the least recently used topic that has no waiting clients. It checks only a few topics, because all of them
-   * may have waiting clients, and a full scan on each request would be too slow.
+   * Evicts the least recently used topic (the cached answer of one query) that has no waiting clients. It checks only a
+   * few topics, because all of them may have waiting clients, and a full scan on each request would be too slow.
    */
   #forgetOldest(): void {
     for (const [name, topic] of [...take(this.#topics, 4)]) {

@@ -13,7 +13,7 @@ const SYNC_MS = 10_000;
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };
 
-/** The keys and values of programs' maps, as plain bytes. */
+/** The routes for the keys and values of the maps that programs have opened. Values are passed as plain bytes. */
 export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
   const maps = new ProgramMaps(cluster);
   const withKey =

@@ -9,7 +9,10 @@ import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
-/** Maximum number of maps that viewers can open here, beside the agent's own. Each takes memory. */
+/**
+ * Maximum number of maps that API clients can make this agent open, in addition to the agent's own maps. Each open map
+ * takes memory.
+ */
 const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
@@ -69,7 +72,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
     {
       method: 'POST',
       path: '/v1/hearsay/maps/:name',
-      // Read access suffices, because it exposes only data that the caller may read anyway.
+      // Read access suffices to open a map, because opening it exposes only data that the caller may read anyway.
       access: 'read',
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>

@@ -31,7 +31,10 @@ export function isConsulCompat({ settings }: Pick<AgentContext, 'settings'>): bo
   return settings['consulCompat']?.value === true;
 }
 
-/** A member's own tags win over those that Consul's tools expect. */
+/**
+ * Converts a member to Consul's shape, and adds the tags that Consul's tools expect. The member's own tags take
+ * precedence over the added ones.
+ */
 export function withConsulTags(member: Member, datacenter: string): ConsulMember {
   return { ...toConsul(member), Tags: { ...consulTags(member.name, datacenter), ...saidTags(member) } };
 }

@@ -1,4 +1,5 @@
-// An agent that has just started knows only itself. An empty answer would make a proxy drop all its backends.
+// An agent that has just started knows only itself. Routes that describe the cluster therefore wait until it knows
+// more, because an empty answer would make a proxy drop all its backends.
 import type { Clock } from '../../util/clock.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError } from '../http/answers.ts';
@@ -18,7 +19,9 @@ interface Subject {
   load(agent: AgentContext): Promise<unknown>;
 }
 
-/** The subjects that routes wait for. The first one that matches a path applies. */
+/**
+ * The kinds of data that a route may have to wait for. A route waits for the first one whose `paths` match its path.
+ */
 const SUBJECTS: readonly Subject[] = [
   {
     name: 'members',

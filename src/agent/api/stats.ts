@@ -2,7 +2,9 @@ import { availableParallelism, release } from 'node:os';
 import type { AgentContext } from '../context.ts';
 import { placeOf } from './zones.ts';
 
-/** How many leaves are attached to this member (docs/leaves.md). None without the extensions of hearsay. */
+/**
+ * How many leaves are attached to this member (docs/leaves.md). Returns 0 when hearsay's protocol extensions are off.
+ */
 export async function countLeaves(cluster: AgentContext['cluster']): Promise<number> {
   return Number(await cluster.callLayer('leaves', 'count').catch(() => 0));
 }

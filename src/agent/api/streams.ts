@@ -21,7 +21,7 @@ export interface EventLine {
   /** Milliseconds since 1970. */
   readonly at: number;
   readonly kind: LiveEventKind | 'listening';
-  /** The member that it is about, or that has sent the message. */
+  /** The member that the event is about. For a message event, the sender. */
   readonly name: string;
   readonly address: string;
   readonly state?: StateName;

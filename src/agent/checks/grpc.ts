@@ -9,7 +9,7 @@ const STATUSES = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
 const SERVING = 1;
 const ANSWER_BYTES = 1024;
 
-/** Asks `host:port/service` whether it serves. Without a service the whole server is meant. */
+/** Runs a gRPC health check against `host:port/service`. If no service is named, it checks the whole server. */
 export async function checkGrpc(
   way: Extract<CheckWay, { readonly type: 'grpc' }>,
   signal: AbortSignal,
@@ -65,7 +65,7 @@ function checkRequest(service: string): Buffer {
   return Buffer.concat([head, message]);
 }
 
-/** Reads protobuf field 1, a small integer. It is omitted when it is 0. */
+/** Reads the status from a health response. It is protobuf field 1, a small integer, and is omitted when it is 0. */
 function statusIn(message: Uint8Array): number {
   return message[0] === 0x08 ? (message[1] as number) : 0;
 }

@@ -71,8 +71,8 @@ function plainHeaders(headers: HttpWay['headers']): Record<string, string[]> {
 }
 
 /**
- * Reads only the beginning of a response's body, because some never end. The status decides the check, so a body that
- * is slow or breaks off is no failure.
+ * Reads only the beginning of a response's body, because some bodies never end. The HTTP status alone decides the
+ * check's result, so a body that is slow or breaks off is no failure.
  */
 async function beginningOf(response: IncomingMessage): Promise<string> {
   const pieces: Uint8Array[] = [];

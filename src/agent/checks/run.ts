@@ -10,7 +10,7 @@ import { targetOf, tlsOptions } from './target.ts';
 /** The kinds of checks that the agent runs itself. */
 export type ActiveWay = Exclude<CheckWay, { readonly type: 'ttl' | 'alias' | 'fixed' }>;
 
-/** Checks once. Never rejects, and ends soon after `timeoutMs` whatever the other side does. */
+/** Runs a check once. It never rejects, and it ends soon after `timeoutMs` whatever the checked service does. */
 export async function runCheck(way: ActiveWay, timeoutMs: number, signal: AbortSignal): Promise<CheckResult> {
   if (way.type === 'script') return checkScript(way.args, timeoutMs, signal);
   try {

@@ -158,7 +158,10 @@ export class RunningCheck {
       this.#forgetGivingUp = this.#host.clock.after(deregisterAfterMs, () => this.#host.givenUp(this));
   }
 
-  /** Handles the TTL timer. Reports do not reset that timer; instead, this checks whether one has arrived meanwhile. */
+  /**
+   * Called when the TTL timer fires. A status report does not reset that timer, so this first checks whether a report
+   * has arrived since the timer was set.
+   */
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     if (leftMs <= 0 && this.#status !== 'critical') this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);

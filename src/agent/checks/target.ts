@@ -2,7 +2,10 @@ import { isIP } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { parseAddressParts } from '../../util/address.ts';
 
-/** `[::1]:5432` is the host ::1 and the port 5432. `:5432` is on this machine. */
+/**
+ * Splits a check's address into host and port. `[::1]:5432` gives the host ::1 and the port 5432. An address without a
+ * host, such as `:5432`, means this machine.
+ */
 export function targetOf(address: string): { readonly host: string; readonly port: number } {
   const { host, port } = parseAddressParts(address) ?? {};
   if (port === undefined) throw new Error(`${address} has no port`);

@@ -11,11 +11,11 @@ import { filtered } from './filter.ts';
 import { toAgentService, toCheck } from './shapes.ts';
 
 const CHOSEN = { filter: FILTER.filter };
-/** The HTTP status for each check status. Load balancers read only the status of the answer. */
+/** The HTTP status for each check status. It matters because load balancers read only the HTTP status, not the body. */
 const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = { passing: 200, warning: 429, critical: 503 };
 const DONE: HttpResponse = { status: 200 };
 
-/** Services that run beside this agent, and their checks: `/v1/agent`. */
+/** The routes under `/v1/agent`, for the services that are registered with this agent and for their checks. */
 export function localRoutes(context: ConsulContext): readonly Route[] {
   const { services, catalog, cluster, log } = context;
   const author = { allowsScripts: false, warn: (message: string) => log.warn({}, message) };

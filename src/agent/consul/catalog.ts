@@ -20,12 +20,17 @@ export const CHOICE = {
   'node-meta': 'Only on members with this tag, such as role:web.',
 };
 
-/** What a blocking query about a service waits for. As in Consul, letter case does not matter. */
+/**
+ * Returns the subject (see BlockingQueries) whose changes wake the blocking queries about a service. As in Consul,
+ * letter case does not matter.
+ */
 export function serviceSubject(name = ''): string {
   return `service/${name.toLowerCase()}`;
 }
 
-/** Returns a function that finds the instances which a request asks for, as they are at that time. */
+/**
+ * Returns a function that finds the instances which the request asks for. Each call of it gives the current instances.
+ */
 export async function finder(context: ConsulContext, { query, params }: HttpRequest): Promise<() => Found[]> {
   const { catalog, cluster } = context;
   await catalog.open();
@@ -50,7 +55,7 @@ export async function finder(context: ConsulContext, { query, params }: HttpRequ
 export function catalogRoutes(context: ConsulContext): readonly Route[] {
   const { catalog, cluster } = context;
   const datacenterOf = ({ name }: Member): string => catalog.datacenterOf(name);
-  /** A route that answers with one member and its services. `none`: the answer for an unknown member. */
+  /** Makes a route that answers with one member and its services. `none` is the answer for an unknown member. */
   const nodeRoute = (
     path: string,
     summary: string,

@@ -1,6 +1,9 @@
 import { HttpError } from '../http/answers.ts';
 
-/** Limits the length of a filter, because each level of brackets recurses and the input is untrusted. */
+/**
+ * The maximum length of a filter. Filters are untrusted, and the parser recurses for each level of brackets, so a long
+ * filter could overflow the stack.
+ */
 const CHARACTERS_MAX = 1000;
 /** Texts in quotes, operators and brackets, and words such as `Service.Meta.role` or `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;

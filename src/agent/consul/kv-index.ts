@@ -58,7 +58,10 @@ export class KvIndex {
     }
   }
 
-  /** As in Consul, a prefix without keys has the index of the whole store. */
+  /**
+   * Returns the index of a prefix, given the ModifyIndex of each of its keys. As in Consul, a prefix without keys has
+   * the index of the whole store.
+   */
   of(prefix: string, modifyIndexes: readonly number[]): number {
     if (modifyIndexes.length === 0) return this.#latest;
     let index = modifyIndexes.reduce((a, b) => Math.max(a, b), this.#floor);

@@ -63,7 +63,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
           const advice = 'Ask for a longer prefix, or for the names alone with ?keys';
           throw new HttpError(413, `The keys with this prefix have more than ${ANSWER_BYTES_MAX} bytes. ${advice}.`);
         }
-        // As in Consul, the list of all keys exists even when it is empty.
+        // An empty result gives 404. The exception, as in Consul, is a request for the names of all keys.
         if (isEmptyList(answer) && !(key === '' && isOn(query, 'keys'))) return { ...answer, status: 404, body: '' };
         if (isList || !isOn(query, 'raw')) return answer;
         const headers = { ...answer.headers, 'content-type': 'application/octet-stream' };

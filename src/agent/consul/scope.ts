@@ -11,8 +11,8 @@ export function datacenterIn(query: URLSearchParams): string {
 }
 
 /**
- * Refuses an unknown datacenter with status 500, as Consul does. For a KV key, a 404 would wrongly say that the key
- * does not exist.
+ * Refuses an unknown datacenter with status 500, as Consul does. It does not use 404, because for a KV key that would
+ * wrongly say that the key does not exist.
  */
 export function assertDatacenter({ catalog }: Pick<Context, 'catalog'>, query: URLSearchParams): void {
   const wanted = datacenterIn(query);

@@ -7,7 +7,10 @@ import { maintenanceCheck } from '../services/local-services.ts';
 
 // Members, services and checks as Consul writes them.
 
-/** The level of Consul's API that is served. Nomad, for one, demands 1.8 before it places a job. */
+/**
+ * The Consul version whose API the agent claims to serve. Clients check it: Nomad, for example, requires at least 1.8
+ * before it places a job.
+ */
 const API_LEVEL = '1.9.0';
 /**
  * Empty service-mesh fields. hearsay has no mesh, but clients' filters refer to these fields to exclude mesh proxies.
@@ -72,7 +75,7 @@ export function toService(instance: Instance) {
   };
 }
 
-/** An instance with its member, flat, as in `/v1/catalog/service/web`. */
+/** Converts an instance and its member to one flat object, as `/v1/catalog/service/web` returns it. */
 export function toCatalogEntry(instance: Instance, node: Member, datacenter: string): object {
   const { Service: Name, CreateIndex, ModifyIndex, ...fields } = toService(instance);
   const prefixed = Object.entries({ Name, ...fields }).map(([name, value]) => [`Service${name}`, value]);

@@ -6,7 +6,10 @@ const IS_AUTHORITY = 0x04;
 const IS_CUT = 0x02;
 /** The header bits that an answer copies from the query: the opcode and "recursion desired". */
 const REPEATED = 0x79;
-/** The top bits of a compression pointer, two bytes that give the offset of the rest of a name. */
+/**
+ * The top bits that mark a compression pointer. Such a pointer has two bytes, and gives the offset at which the rest of
+ * a name was already written.
+ */
 const POINTER = 0xc000;
 /**
  * The size of an EDNS record without its data: the root name, type, size, upper bits of the response code, version and
@@ -54,7 +57,7 @@ export class AnswerWriter {
     return this.#counts.answer > 0 || this.#isCut;
   }
 
-  /** Writes a record; `data` writes its data. Returns false when it did not fit. */
+  /** Writes a record, and calls `data` to write the record's data. Returns false when the record did not fit. */
   record(section: Section, name: string, type: number, ttl: number, data: () => void): boolean {
     if (this.#isFull) return false;
     const start = this.#at;

@@ -2,7 +2,10 @@ import { socketHost } from '../../util/address.ts';
 
 /** What a name asks for. */
 export type Asked =
-  /** `v2.web.service.hearsay` and `_web._v2.service.hearsay`. Without a tag: all instances. */
+  /**
+   * A query for a service, such as `v2.web.service.hearsay` or `_web._v2.service.hearsay`, where v2 is a tag. Without a
+   * tag, it asks for all instances.
+   */
   | { readonly kind: 'service'; readonly name: string; readonly tag?: string; readonly datacenter?: string }
   /** `web-1.node.hearsay`. */
   | { readonly kind: 'node'; readonly name: string; readonly datacenter?: string }
@@ -26,7 +29,7 @@ const PARENT: Asked = { kind: 'parent' };
 const NOTHING: Asked = { kind: 'nothing' };
 const FOREIGN: Asked = { kind: 'foreign' };
 
-/** `name` is in lower case. `domains`: the last labels of the names that this server knows. */
+/** Parses a queried name, which must be in lower case. `domains` lists the domains that this server answers for. */
 export function readAsked(name: string, domains: readonly string[]): Asked {
   const labels = name.split('.');
   const last = labels.pop() as string;
@@ -58,7 +61,10 @@ function readShort(labels: readonly string[]): Asked {
   return label === 'ns' ? { kind: 'server' } : { kind: 'datacenter', datacenter: label };
 }
 
-/** `[tag.]service`, or `_service._tcp` as in RFC 2782, where a tag may stand in place of the protocol. */
+/**
+ * Parses the labels of a service query. The forms are `[tag.]service`, and `_service._tcp` as in RFC 2782. In the
+ * second form, `_tag` may take the place of `_tcp`.
+ */
 function readService(labels: readonly string[], place: { readonly datacenter?: string }): Asked {
   const name = labels.at(-1);
   const first = labels[0];
@@ -79,7 +85,10 @@ function readAddress(labels: readonly string[]): Asked {
   return { kind: 'address', ip: Buffer.from(hex, 'hex') };
 }
 
-/** Addresses are reversed in these names: the octets of IPv4, or the hexadecimal digits of IPv6. */
+/**
+ * Parses the name of a reverse lookup. It lists the parts of an address in reverse order: the octets of IPv4, or the
+ * hexadecimal digits of IPv6.
+ */
 function readReverse(labels: readonly string[]): Asked {
   const [family, ...parts] = labels.toReversed();
   if (family !== 'in-addr' && family !== 'ip6') return FOREIGN;

@@ -30,7 +30,7 @@ export async function startDns(
   const responder = new Responder(new Names(cluster, catalog, systemClock(true)), {
     domains: consulCompat ? ['consul', 'hearsay'] : ['hearsay'],
     ttl: Math.floor(dnsTtl / 1000),
-    // A resolver that asks for the server's address must not get a wildcard address.
+    // If we listen on a wildcard address, give resolvers the member's own address as that of the name server.
     server: /^(0\.0\.0\.0|::)$/.test(host) ? cluster.self.host : host,
   });
   try {
@@ -47,7 +47,8 @@ export async function startDns(
     );
     return server;
   } catch (error) {
-    // A Consul agent on this machine may have the default port. That is an error only if the port was configured.
+    // The bind may have failed because a Consul agent on this machine holds the default DNS port. So fail only if the
+    // operator has configured the address, and otherwise just warn.
     if (dns !== undefined) throw error;
     log.warn({}, `${(error as Error).message}. Is there a Consul? --dns names another address`);
     return undefined;

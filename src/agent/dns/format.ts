@@ -38,11 +38,11 @@ export const RESULT_NAMES: Readonly<Record<number, string>> = {
 export const CLASS = { internet: 1, any: 255 } as const;
 
 export const HEADER_BYTES = 12;
-/** Longest answer over UDP for a client that does not say how much it can take. */
+/** The maximum size of a UDP answer to a client that does not state its own limit with EDNS, bytes. */
 export const PLAIN_BYTES = 512;
 /** Longest answer over UDP: all that a datagram of IPv4 holds. */
 export const DATAGRAM_BYTES = 65_507;
-/** The size that our EDNS record offers. It fits into one packet on every network. */
+/** The UDP payload size that our EDNS record advertises, bytes. This size fits into one packet on every network. */
 export const OFFERED_BYTES = 1232;
 /** Longest answer over TCP. */
 export const STREAM_BYTES = 65_535;

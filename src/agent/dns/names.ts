@@ -22,7 +22,7 @@ interface NodeIndex {
   readonly byHost: ReadonlyMap<string, readonly Member[]>;
   /** The datacenter of each member, by its name in the original letter case. */
   readonly datacenters: ReadonlyMap<string, string>;
-  /** The datacenter of this agent. undefined: there is only one. */
+  /** The datacenter of this agent. It is undefined when the cluster has only one datacenter. */
   readonly own: string | undefined;
 }
 
@@ -45,7 +45,10 @@ export class Names {
     this.#clock = clock;
   }
 
-  /** False while the agent has just started, and cannot say that a name does not exist. */
+  /**
+   * False just after the agent has started. It does not know all names yet, so it must not answer that a name does not
+   * exist.
+   */
   get isComplete(): boolean {
     return this.#catalog.registry !== undefined;
   }
@@ -68,7 +71,9 @@ export class Names {
     return near.length > 0 || datacenter !== undefined ? near : found;
   }
 
-  /** A member that has not left. One that failed is found too: its machine may still run. */
+  /**
+   * Finds a member by name, unless it has left. A failed member is found too, because its machine may still be running.
+   */
   node(name: string, datacenter?: string): Member | undefined {
     const member = this.#index().byName.get(name);
     return member && this.#isIn(member.name, datacenter) ? member : undefined;

@@ -131,7 +131,10 @@ function findEdns(packet: Uint8Array, from: number): Edns | typeof BROKEN | unde
   return found;
 }
 
-/** Returns where the name of a record ends, or -1. A pointer ends it; it is not followed. */
+/**
+ * Skips the name of a record, and returns the offset of its end, or -1. A compression pointer counts as the end of the
+ * name, and is not followed.
+ */
 function skipName(packet: Uint8Array, from: number): number {
   let at = from;
   while (at < packet.length) {

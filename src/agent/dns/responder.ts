@@ -40,7 +40,7 @@ const COPY_TIMES = [3600, 600, 86_400] as const;
  */
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
 
-/** Answers questions about the cluster. It knows no sockets. */
+/** Answers DNS queries about the cluster. It only turns packets into packets; DnsServer does the I/O. */
 export class Responder {
   readonly #names: Names;
   readonly #options: ResponderOptions;
@@ -223,7 +223,10 @@ export class Responder {
     this.#writer.record('answer', name, type, this.#options.ttl, () => this.#writer.name(value));
   }
 
-  /** Writes nothing when the query is for the other address family. Returns false when the record does not fit. */
+  /**
+   * Writes an A or AAAA record for `ip`. Writes nothing when the query is for the other address family. Returns false
+   * when the record does not fit.
+   */
   #writeAddress(section: Section, name: string, ip: Uint8Array | undefined, asked: number): boolean {
     const type = ip?.length === 4 ? TYPE.A : TYPE.AAAA;
     if (!ip || (asked !== type && asked !== TYPE.ANY)) return true;
@@ -246,8 +249,8 @@ export class Responder {
     const name = short ? `${short}.${this.#placeOf(member, domain)}` : host;
     if (!HOST_NAME.test(name)) return undefined;
     const target = { name, encoded: encodeName(name), ip };
-    // Cache the target only if the member was found. A new member may not be in the index yet, and is looked up again
-    // next time.
+    // Cache the target only if the member was found. A new member may not be in the index yet, so it must be looked up
+    // again next time.
     if (node) this.#targets.get(domain)?.set(instance, target);
     return target;
   }

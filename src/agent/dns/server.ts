@@ -9,7 +9,7 @@ import { QUERY_BYTES_MAX } from './format.ts';
 import { DNS_LIMITS } from './limits.ts';
 import { UdpSockets } from './udp-sockets.ts';
 
-/** Makes the answer to a packet; undefined when there must be none. */
+/** Builds the answer to a query packet. Returns undefined when the packet must get no answer. */
 export type Answer = (packet: Uint8Array, isStream: boolean, bytesMax?: number) => Buffer | undefined;
 
 export interface DnsServerOptions {

@@ -4,7 +4,7 @@ import type { Trigger } from './lane.ts';
 // The environment and standard input that Serf gives its event handlers, so that scripts written for Serf run
 // unchanged.
 
-/** Variables for a script. Secrets of the agent are not handed on. */
+/** Builds the environment variables for a handler script. The agent's secrets are left out. */
 export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger: Trigger): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(inherited)) {
@@ -17,7 +17,8 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger:
   env['SERF_SELF_ROLE'] = text(self.tags['role'] ?? '');
   if (trigger.event === 'user') {
     env['SERF_USER_EVENT'] = trigger.user.name;
-    // Serf's Lamport time. hearsay has none, but the wall clock also grows from event to event.
+    // Serf passes its Lamport time here. hearsay has none, so it passes the wall clock, which also grows from event to
+    // event.
     env['SERF_USER_LTIME'] = String(Date.now());
   }
   return env;

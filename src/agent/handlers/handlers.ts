@@ -62,8 +62,8 @@ export class Handlers {
   }
 
   /**
-   * Finds the members that the cluster has forgotten. It forgets long-gone members without an event, so this has to
-   * poll.
+   * Finds the members that the cluster has forgotten. The cluster emits no event when it forgets a long-gone member, so
+   * this method has to poll.
    */
   lookForForgotten(): void {
     if (this.#isClosed || this.#cluster.isStopped) return;

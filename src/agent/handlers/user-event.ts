@@ -1,6 +1,6 @@
 import { textOf } from '../../util/bytes.ts';
 
-/** A broadcast as an event with a name, as Serf and Consul have them. */
+/** A broadcast, interpreted as a named user event like those of Serf and Consul. */
 export interface UserEvent {
   /** '' when the broadcast does not begin with a word. */
   readonly name: string;

@@ -1,8 +1,8 @@
 const nothing = (): void => undefined;
 
 /**
- * The client of one request. Thousands may wait for an answer, and an AbortSignal takes a kilobyte, so the signal is
- * created only on demand.
+ * The client of one request. Its AbortSignal is created only on demand, because a signal takes a kilobyte, and
+ * thousands of clients may be waiting for an answer.
  */
 export class Caller {
   /** Called when the client disconnects before it has its answer. Only one listener is supported. */

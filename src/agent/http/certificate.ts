@@ -7,7 +7,10 @@ import type { Certificate, ServerFace } from './server-face.ts';
 /** How often the certificate's files are checked for changes, ms. Certificates are renewed weeks before they expire. */
 const LOOK_MS = 30_000;
 
-/** Lets a server use another certificate when its files have changed. Open connections stay. */
+/**
+ * Switches a server to the new certificate when the certificate's files have changed. Open connections are not
+ * affected.
+ */
 export class CertificateRenewal {
   readonly #certificate: Certificate;
   readonly #server: ServerFace;
@@ -30,7 +33,8 @@ export class CertificateRenewal {
   }
 
   /**
-   * Returns true when the certificate has changed. Throws when it is unusable, as when only one file is written so far.
+   * Reloads the certificate, and returns true if it has changed. Throws when it is unusable, for example when only one
+   * of its two files has been replaced so far.
    */
   renew(): boolean {
     const next = readCertificate(this.#certificate);

@@ -39,7 +39,7 @@ export class Dispatcher {
   readonly #router: Router;
   readonly #gate: Gate;
   readonly #onFault: DispatcherSetup['onFault'];
-  /** The number of open requests and viewers, by address. Those of this machine are not counted. */
+  /** The number of open requests and viewers, by client address. Clients on this machine are not counted. */
   readonly #busy = new Map<string, number>();
 
   constructor({ routes, channels, gate, limits, onFault }: DispatcherSetup) {
@@ -126,7 +126,7 @@ export class Dispatcher {
   }
 }
 
-/** Most requests have no body, and nothing has to be read then. */
+/** True when the request has a body. Most requests have none, and the server can then skip reading it. */
 export function hasBody({ headers }: RequestHead): boolean {
   return 'transfer-encoding' in headers || Number(headers['content-length'] ?? 0) > 0;
 }

@@ -148,7 +148,7 @@ function digest(token: string): Uint8Array {
   return createHash('sha256').update(token).digest();
 }
 
-/** Also accepts the token in the form that Consul's clients send. */
+/** Returns the request's token: a bearer token, or one in the form that Consul's clients send. */
 function tokenOf(headers: RequestHead['headers']): string | undefined {
   const bearer = /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1];
   if (bearer !== undefined) return bearer;
@@ -163,7 +163,10 @@ function unauthorized(message: string): HttpError {
   return new HttpError(401, message, { 'www-authenticate': 'Bearer realm="hearsay"' });
 }
 
-/** `localhost:7380` is `localhost`, and `[::1]:7380` is `::1`. */
+/**
+ * Strips the port and the brackets from a Host header: `localhost:7380` gives `localhost`, and `[::1]:7380` gives
+ * `::1`.
+ */
 function hostName(host: string): string {
   return host
     .replace(/:\d*$/, '')

@@ -28,7 +28,7 @@ export interface ListenOptions {
   readonly limits?: Partial<HttpLimits>;
   /** Called for unexpected errors in routes. */
   readonly onFault?: (error: unknown, request: string) => void;
-  /** For tests: a file in whose folder uWebSockets.js is installed. */
+  /** For tests: the file from which the module uWebSockets.js is resolved. */
   readonly uwsFrom?: string;
 }
 
@@ -77,7 +77,10 @@ export async function listen(options: ListenOptions): Promise<HttpServer> {
   };
 }
 
-/** Throws ERR_CONFIG_INVALID when the wanted server does not load. */
+/**
+ * Chooses between uWebSockets.js and `node:http`. Throws ERR_CONFIG_INVALID when the settings require uWebSockets.js
+ * and it does not load.
+ */
 export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, 'server' | 'uwsFrom'>): {
   uws?: Uws;
   reason: string;

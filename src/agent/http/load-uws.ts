@@ -77,7 +77,7 @@ export function loadUws(from: string = import.meta.url): Uws | string {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'MODULE_NOT_FOUND' && message.includes("'uWebSockets.js'")) return 'uWebSockets.js is not installed';
-    // The cause is the last line before the stack of files that required it.
+    // Extract the cause from Node's message. It is the last line before the "Require stack:" section.
     const cause = message.split('\nRequire stack:')[0]?.trim().split('\n').at(-1);
     return `uWebSockets.js does not load on Node.js ${process.versions.node}: ${cause}`;
   }

@@ -60,7 +60,7 @@ export class NodeServer implements ServerFace {
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: limits.requestMs,
       requestTimeout: limits.requestMs,
-      // Check rarely, because each check wakes the process even when nobody is connected.
+      // Check for timed-out requests only rarely, because each check wakes the process even when nobody is connected.
       connectionsCheckingInterval: limits.requestMs / 2,
       keepAliveTimeout: 10_000,
     };
@@ -138,7 +138,8 @@ export class NodeServer implements ServerFace {
       const exchange = this.#dispatcher.begin(head);
       end = exchange.end;
       const body = hasBody(head) ? await this.#bodyOf(request) : EMPTY;
-      // Not awaited: thousands of requests may wait for an answer, and each suspended call would retain its variables.
+      // Use then() instead of await. Thousands of requests may wait for an answer, and each suspended async call would
+      // keep its local variables in memory.
       void exchange.run(body, caller).then((answer) => this.#write(response, answer, caller));
     } catch (error) {
       // Any error other than an HttpError means that the client has disconnected, so there is nobody to answer.

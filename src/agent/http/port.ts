@@ -53,7 +53,7 @@ export interface Route {
   readonly summary: string;
   /** Query parameters, each with one sentence. */
   readonly query?: Readonly<Record<string, string>>;
-  /** A file for browsers, which the OpenAPI document leaves out. */
+  /** True when the route serves a file for browsers. The OpenAPI document leaves such routes out. */
   readonly isPage?: boolean;
   /** A thrown HttpError becomes the answer. Any other exception is a bug, and gives 500. */
   handle(request: HttpRequest): HttpResponse | Promise<HttpResponse>;
@@ -61,7 +61,7 @@ export interface Route {
 
 /** One connected viewer (WebSocket). */
 export interface Viewer {
-  /** Sends text to this viewer alone. False when it reads too slowly: then nothing was sent. */
+  /** Sends text to this viewer alone. Returns false, and sends nothing, when the viewer reads too slowly. */
   send(text: string): boolean;
   close(code: number, reason: string): void;
 }
@@ -81,8 +81,8 @@ export interface HttpServer {
   /** `http://127.0.0.1:7380`, `unix:/run/hearsay/agent.sock`. */
   readonly addresses: readonly string[];
   /**
-   * Sends one text to all viewers of a path. Those that read too slowly miss it. The cost of encoding is paid
-   * once.
+   * Sends one text to all viewers of a path. Viewers that read too slowly miss it. The text is encoded only once for
+   * all viewers.
    */
   publish(path: string, text: string): void;
   /** How many viewers a path has. */

@@ -3,7 +3,10 @@ import { HearsayError } from '../../util/errors.ts';
 import type { Access } from './gate.ts';
 import type { Certificate } from './server-face.ts';
 
-/** An address that other machines can reach needs a token, and the token must be protected in transit. */
+/**
+ * Throws ERR_CONFIG_INVALID when other machines can reach `host` without protection. Such an address needs tokens, and
+ * a certificate that protects them in transit. Neither is required behind a proxy.
+ */
 export function checkProtection(host: string, { tokens = [], isBehindProxy }: Access, certificate?: Certificate): void {
   const ip = parseIp(host);
   if (host === 'localhost' || (ip && isLoopback(ip)) || isBehindProxy) return;

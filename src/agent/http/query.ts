@@ -4,7 +4,10 @@ import { decodeText } from '../input/text.ts';
 import { HttpError } from './answers.ts';
 import type { HttpRequest } from './port.ts';
 
-/** A switch such as `?passing`. It is on when it is there, unless its value means false. */
+/**
+ * Reads a boolean query parameter such as `?passing`. It counts as true when it is present, unless its value means
+ * false.
+ */
 export function isOn(query: URLSearchParams, name: string): boolean {
   return query.has(name) && parseBoolean(query.get(name)) !== false;
 }

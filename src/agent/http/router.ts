@@ -57,7 +57,7 @@ export class Router {
     return { route: found.route, params: paramsOf(found.parts, given) };
   }
 
-  /** Suggests the known path with the longest common prefix. */
+  /** Returns the hint for an unknown path. It suggests the known path that shares the longest prefix with it. */
   #advice(path: string): string {
     let [best, length] = ['', '/v1/'.length];
     for (const candidate of this.#paths) {

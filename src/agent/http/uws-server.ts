@@ -17,8 +17,8 @@ import type { Endpoint, ServerFace } from './server-face.ts';
 const COPY_BYTES = 64 << 10;
 
 /**
- * The user data of a viewer's WebSocket. It has only one property, because uWebSockets.js copies its properties to the
- * socket, where they would hide methods of the same name.
+ * The user data of a viewer's WebSocket. It has only one property, because uWebSockets.js copies all properties of the
+ * user data onto the socket object, where they could hide the socket's methods.
  */
 interface ViewerData {
   readonly seat: { readonly admission: Admission; viewer?: Viewer };
@@ -59,7 +59,10 @@ export class UwsServer implements ServerFace {
     return port;
   }
 
-  /** An app cannot change its certificate, so a new app takes over its port. Open connections stay with the old app. */
+  /**
+   * A uWebSockets.js app cannot change its certificate, so this starts a new app on the same port. Open connections
+   * stay with the old app.
+   */
   renewCertificate(): void {
     for (const [endpoint, socket] of this.#secure) {
       this.#uws.us_listen_socket_close(socket);
@@ -81,7 +84,7 @@ export class UwsServer implements ServerFace {
     else app.listen(endpoint.host, endpoint.port, this.#uws.LIBUS_LISTEN_EXCLUSIVE_PORT, onListen);
     if (!socket) {
       app.close();
-      // uWebSockets.js gives no reason. Nearly always the port is taken.
+      // uWebSockets.js does not say why listening has failed. Nearly always the reason is that the port is taken.
       throw Object.assign(new Error('the address is taken'), { code: 'EADDRINUSE' });
     }
     this.#apps.push(app);
@@ -99,7 +102,7 @@ export class UwsServer implements ServerFace {
   }
 
   async close(deadlineMs: number): Promise<void> {
-    // Empty the list, because closing a socket twice would crash the process.
+    // splice(0) empties `#listening`, because closing a socket twice would crash the process.
     for (const socket of [...this.#listening.splice(0), ...this.#secure.values()])
       this.#uws.us_listen_socket_close(socket);
     this.#secure.clear();

@@ -28,7 +28,7 @@ export function readDocument(input: Text, warn: Warn): unknown {
   return reader.valueOf(reader.parse());
 }
 
-/** The first line that is neither empty nor a comment, from its first character on. */
+/** Returns the first line that is neither empty nor a comment, without its surrounding whitespace. */
 export function firstStatement({ text }: Text): string {
   const lines = text.replace(/\/\*.*?(\*\/|$)/gs, '').split('\n');
   return lines.map((line) => line.trim()).find((line) => !/^(#|\/\/|$)/.test(line)) ?? '';
@@ -45,7 +45,10 @@ class DocumentReader {
     this.#warn = warn;
   }
 
-  /** The content decides the format, because standard input has no name, and `.hcl` files may hold JSON. */
+  /**
+   * Parses the text as JSON or HCL. The content decides which, not the file name, because standard input has no name,
+   * and `.hcl` files may hold JSON.
+   */
   parse(): Syntax {
     const { name, text, isDamaged } = this.#input;
     const first = firstStatement(this.#input);

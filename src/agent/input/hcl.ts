@@ -1,7 +1,7 @@
 import { DEPTH_MAX, numeral, type Syntax, SyntaxFault, type SyntaxMember } from './syntax.ts';
 
-// HCL version 1, the dialect of Consul's files: attributes, blocks, lists, objects and heredocs, without
-// expressions. The maintained parsers on npm are Go programs compiled to 1.5 to 4 MB, so this is our own.
+// HCL version 1, the dialect of Consul's files: attributes, blocks, lists, objects and heredocs, without expressions.
+// The maintained parsers on npm are Go programs compiled to 1.5 to 4 MB, so hearsay has its own parser.
 
 const SPACE = /\s+|(?:#|\/\/).*/y;
 const WORD = /[\p{L}_][\p{L}\p{N}_.-]*/uy;
@@ -117,8 +117,8 @@ class HclParser {
   }
 
   /**
-   * Parses a heredoc. With `<<-`, the indentation of the closing marker is removed from each line, or else that of the
-   * least indented line.
+   * Parses a heredoc. With `<<-`, the smallest indentation among its non-blank lines and its closing marker is removed
+   * from every line.
    */
   #heredoc(): string {
     const offset = this.#at;

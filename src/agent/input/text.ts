@@ -7,7 +7,7 @@ export interface Text {
   /** What messages call it: its path, or "standard input". */
   readonly name: string;
   readonly text: string;
-  /** Some bytes were not valid in its encoding. U+FFFD stands in their place. */
+  /** True when some bytes were not valid in the text's encoding. They have been replaced by U+FFFD. */
   readonly isDamaged: boolean;
 }
 
@@ -92,7 +92,10 @@ async function readStandardInput(bytesMax: number): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
-/** An argument that becomes the body of a request, or standard input when it is "-". Throws an InputError. */
+/**
+ * Returns the request body that a command-line argument gives: the argument itself, or standard input if the argument
+ * is "-". Throws an InputError.
+ */
 export async function readBody(argument: string): Promise<Buffer | string> {
   if (argument !== '-') return argument;
   const bytes = await readStandardInput(HTTP_LIMITS.bodyBytes);

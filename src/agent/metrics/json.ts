@@ -19,7 +19,9 @@ export function metricsToJson(metrics: readonly Metric[], now: Date): object {
   };
 }
 
-/** One entry for each set of labels. A metric that has none yet is still listed, with zeros. */
+/**
+ * Returns one entry for each of the metric's label sets. A metric that has no samples yet gets one entry with zeros.
+ */
 function seriesOf({ name, samples }: Metric): object[] {
   const sums = samples.filter(({ suffix }) => suffix === '_sum');
   const counts = samples.filter(({ suffix }) => suffix === '_count');

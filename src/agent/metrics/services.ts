@@ -3,8 +3,8 @@ import type { Metric } from '../../metrics/text.ts';
 import type { ServiceState } from '../services/service-health.ts';
 
 /**
- * Maximum number of services that get their own metric series. Any member can register arbitrarily many, so services
- * that are down take priority.
+ * Maximum number of services that get their own metric series. The limit is needed because any member can register
+ * arbitrarily many services. Above it, services that are down take priority.
  */
 const SERVICES_MAX = 1000;
 /**

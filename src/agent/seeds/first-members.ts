@@ -6,7 +6,7 @@ import { findAgents } from '../system/places.ts';
 
 /** The members through which the agent joins at its start. */
 export interface FirstMembers {
-  /** Addresses and host names. MemberFinder knows the other ways to find members. */
+  /** The seeds that are addresses or host names. MemberFinder handles the other kinds of seeds. */
   readonly seeds: readonly string[];
   /** What the log calls them. */
   readonly through: string;

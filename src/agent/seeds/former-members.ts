@@ -35,7 +35,10 @@ export class FormerMembers implements Source {
     this.#seeds = seeds;
   }
 
-  /** Loads the members of the last run from `path`, and keeps those of this run there. */
+  /**
+   * Loads the members of the last run from the file `path`. From then on, it saves the members of this run to that
+   * file.
+   */
   async keepIn(path: string, files: SavedFiles): Promise<void> {
     const file = files.add(path, () => {
       const saved = { format: MEMBERS_FORMAT, seeds: this.#seeds, members: [...this.#remembered] };

@@ -98,7 +98,8 @@ export class MemberFinder {
       const joined = await this.#cluster.join(addresses);
       this.#log.info({ joined, addresses }, 'joined through members that were looked up');
     } catch (error) {
-      // The members there may have just stopped, or not have started yet.
+      // This is logged only as info, because the members at these addresses may have just stopped, or not have started
+      // yet.
       if (!this.#isStopped) this.#log.info({ addresses, problem: (error as Error).message }, 'nobody answered there');
     }
   }

@@ -9,7 +9,7 @@ export const DATACENTER = 'dc1';
 const MAP = 'hearsay.services';
 
 /**
- * Nodes and services of the whole cluster with their health. HTTP and DNS answer from it.
+ * The nodes and services of the whole cluster, with their health. The HTTP and DNS servers take their answers from it.
  */
 export class Catalog {
   /** Resolves when the registry has been opened. */
@@ -33,7 +33,7 @@ export class Catalog {
     });
   }
 
-  /** Resolves when the services of the other members are here. */
+  /** Opens the registry. Resolves when the services of the other members have arrived. */
   open(): Promise<Registry> {
     this.#opening ??= this.#open();
     return this.#opening;

@@ -9,7 +9,7 @@ interface Connection {
   readonly address: string;
   readonly usesTls: boolean;
   readonly verifiesTls: boolean;
-  /** The name in the certificate, where that is not the host of the address. */
+  /** The host name to expect in the server's certificate, if it differs from the host in the address. */
   readonly tlsName?: string;
 }
 
@@ -55,7 +55,7 @@ export interface CheckDefinition {
   readonly successBeforePassing: number;
   readonly failuresBeforeWarning: number;
   readonly failuresBeforeCritical: number;
-  /** The service is removed when the check was critical for this long. 0: never. */
+  /** The service is deregistered once this check has been critical for this long, ms; 0 = never. */
   readonly deregisterAfterMs: number;
 }
 

@@ -32,8 +32,8 @@ export interface Author {
 }
 
 /**
- * Reads an object of Consul field by field. `ServiceID`, `service_id` and `serviceId` are the same field, as
- * in Consul. finish() throws ERR_ARGUMENT_INVALID, which names every problem.
+ * Reads an object in Consul's format, such as a service definition, field by field. `ServiceID`, `service_id` and
+ * `serviceId` are the same field, as in Consul. finish() throws ERR_ARGUMENT_INVALID, which names every problem.
  */
 export class Fields {
   readonly #author: Author;
@@ -95,7 +95,10 @@ export class Fields {
     return this.#take(name, {}, 'an object', (value) => recordOf(value, (one) => one));
   }
 
-  /** A duration such as 1m30s, or a number of nanoseconds as Go writes it. In ms; 0 when there is none. */
+  /**
+   * Reads a duration and returns it in ms, or 0 if it is absent. The field may hold a text such as 1m30s, or a number
+   * of nanoseconds as Go writes it.
+   */
   time(name: string): number {
     return this.#take(name, 0, 'a duration with a unit, such as "10s"', (value) => {
       const { isFile, warn } = this.#author;
@@ -106,7 +109,10 @@ export class Fields {
     });
   }
 
-  /** Another object, or a list of objects. undefined when there is none. */
+  /**
+   * Returns a field's value unchecked, for a nested object or a list of objects. Returns undefined when the field is
+   * absent.
+   */
   value(name: string): unknown {
     return this.#take<unknown>(name, undefined, '', (value) => value);
   }
@@ -116,7 +122,10 @@ export class Fields {
     for (const name of names) this.value(name);
   }
 
-  /** These fields would change the meaning of the object, so they are refused unless they are empty. */
+  /**
+   * Refuses these fields unless they are empty. Use it for unsupported fields that cannot be ignored, because they
+   * would change the meaning of the object.
+   */
   refuse(names: readonly string[], why: string): void {
     for (const name of names) if (!isBlank(this.value(name))) this.#problems.push(`${name}: ${why}`);
   }

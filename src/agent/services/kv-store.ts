@@ -113,7 +113,10 @@ export function writeEntry(
   map.set(key, Buffer.concat([value, new Uint8Array(behind.buffer)]));
 }
 
-/** undefined when another program has written the value in a different format. */
+/**
+ * Decodes a value of the map into a KV entry. Returns undefined when another program has written the value in a
+ * different format.
+ */
 function decode(key: string, stored: Uint8Array): KvEntry | undefined {
   const length = stored.length - BEHIND_BYTES;
   if (length < 0) return undefined;

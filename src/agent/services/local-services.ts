@@ -25,7 +25,9 @@ export interface LocalCheck {
   readonly origin: Origin;
 }
 
-/** Maximum number of checks of an agent. Programs without a token may register them. */
+/**
+ * Maximum number of checks of an agent. The limit is needed because local programs may register checks without a token.
+ */
 export const CHECKS_MAX = 10_000;
 
 /** Characters of a check's output that go into the log. */
@@ -51,7 +53,7 @@ export class LocalServices {
   readonly #host: CheckHost;
   readonly #services = new Map<string, LocalService>();
   readonly #checks = new Map<string, LocalCheck>();
-  /** The checks by service id. '' has the checks of the whole member. */
+  /** The checks, by service id. The key '' holds the checks that apply to the whole member. */
   readonly #byService = new Map<string, Map<string, LocalCheck>>();
   #last: Promise<unknown> = Promise.resolve();
   readonly #followers: (() => void)[] = [];
@@ -207,7 +209,7 @@ export class LocalServices {
     return true;
   }
 
-  /** Ends all checks. The services go when the member leaves. */
+  /** Stops all checks. It does not withdraw the services, because they disappear anyway when the member leaves. */
   close(): void {
     for (const { running } of this.#checks.values()) running.stop();
   }

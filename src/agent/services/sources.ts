@@ -15,7 +15,7 @@ const FILE = 'services.json';
 /** The version of the file's format. */
 const SERVICES_FORMAT = 1;
 
-/** What the file holds: all that programs have registered. */
+/** The content of the saved file: all services and checks that programs have registered. */
 interface Kept {
   readonly format: number;
   readonly services: readonly ServiceDefinition[];

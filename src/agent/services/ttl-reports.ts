@@ -8,8 +8,9 @@ const FILE = 'reports.json';
 const REPORTS_FORMAT = 1;
 
 /**
- * Keeps the time of each TTL check's last report, so that a restart does not extend its deadline. Reports are
- * frequent, so they have a small file of their own, which no request waits for. Returns the saved times by check.
+ * Keeps the time of each TTL check's last report, so that a restart does not extend its deadline. Reports are frequent,
+ * so they have a small file of their own, and no request waits for that file to be written. Returns the saved times by
+ * check.
  */
 export async function keepReports(
   folder: string,

@@ -26,7 +26,10 @@ const SPREAD_MS = 400;
 export class WriteCopies {
   readonly #cluster: Cluster;
   readonly #map: ClusterMap;
-  /** Members whose last copy is overdue. No write waits for them until that exchange has ended. */
+  /**
+   * Members that are overdue in receiving our last copy. Later writes do not wait for such a member until the overdue
+   * exchange has ended.
+   */
   readonly #late = new Set<string>();
   /**
    * `#last` is the latest copy operation, whether running or queued. `#queued` is the one that has not started yet, if
@@ -40,7 +43,10 @@ export class WriteCopies {
     this.#map = map;
   }
 
-  /** Resolves with false when other members share the map and none has taken the writes made so far. */
+  /**
+   * Copies the writes made so far to other members. Resolves with false when other members share the map, but none of
+   * them has received the writes.
+   */
   async make(): Promise<boolean> {
     if (this.#queued === undefined) {
       this.#queued = this.#last.then(() => this.#copy());

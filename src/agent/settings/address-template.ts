@@ -5,7 +5,7 @@ import { lookUp, refusal } from './templates/refusal.ts';
 import { isForwardable, isSpecial, select } from './templates/select.ts';
 import { sorted } from './templates/sort.ts';
 
-/** Takes the result of the step before it, and the arguments. */
+/** One step of a template's pipeline. It takes the result of the previous step, and its own arguments. */
 type Step = (all: Addresses, ...args: string[]) => Addresses | string;
 
 const routable = (all: Addresses): Addresses => sorted(all.filter(isForwardable), 'default,type,size');

@@ -1,8 +1,9 @@
 import { parseBoolean } from '../../util/parse.ts';
 import type { SettingName } from './table.ts';
 
-// Keys in the files of Serf and Consul that are not simply other names of our settings (see `aliases` in
-// table.ts). An existing folder of either program can be given to --config: what has no effect is a warning.
+// Keys in the files of Serf and Consul that are not simply other names of our settings (see `aliases` in table.ts).
+// --config accepts an existing configuration folder of either program. A key that has no effect here causes only a
+// warning.
 
 /** Keys of Serf or Consul that map to one of our settings, each with the function that converts its value. */
 export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
@@ -92,7 +93,7 @@ const CONSUL: Reasons = [
   ],
 ];
 
-/** Why a key of Serf or Consul has no effect here. undefined: it is none of those. */
+/** Returns the reason why a key of Serf or Consul has no effect here; undefined for any other key. */
 export function whyUnused(key: string): string | undefined {
   const name = key.toLowerCase();
   const fits = (one: string): boolean => (one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : name === one);

@@ -11,8 +11,9 @@ import type { Settings } from './table.ts';
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * Lets an agent rejoin after it has missed a key rotation. It tries to join with the new keys in the settings, which
- * are those that the keys file has never held. Returns undefined when there are no new keys, or no seed accepts them.
+ * Lets an agent rejoin after it has missed a key rotation. It tries to join with the new keys in the settings. A key
+ * counts as new if the keys file has never held it. Returns undefined when there are no new keys, or no seed accepts
+ * them.
  */
 export async function joinWithNewKeys(
   { keysFile, keys: configured = [], join = [] }: Settings,

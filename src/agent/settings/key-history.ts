@@ -13,7 +13,7 @@ export function historyPath(keysFile: string): string {
   return `${keysFile}.history`;
 }
 
-/** Those of `keys` that the keys file has never held. None when there is no history. */
+/** Returns those of `keys` that the keys file has never held. Returns an empty list when there is no history file. */
 export function unseenKeys(keysFile: string, keys: readonly string[]): string[] {
   const history = readHistory(keysFile);
   return history ? keys.filter((key) => !history.includes(digestOf(key))) : [];

@@ -30,7 +30,7 @@ export interface Kind<T> {
   read(value: unknown, place: Place): T;
   /** Formats the value as people write it, where its JSON would be less readable. */
   toText?(value: T): string;
-  /** Combines the values of several files, or of a repeated flag. Without it the last one counts. */
+  /** Combines the values of several files, or of a repeated flag. If this method is absent, the last value wins. */
   merge?(first: T, second: T): T;
 }
 
@@ -171,7 +171,7 @@ export const KEY: Kind<string> = {
 
 type Values = Readonly<Record<string, number | boolean>>;
 
-/** Values that only a file can give. The library converts and checks them. */
+/** A kind for an object of numbers, which only a file can give. The library converts and checks the numbers. */
 export const VALUES: Kind<Values> = {
   ...simple('an object of numbers', (given) => (isRecord(given) ? (given as Values) : undefined)),
   merge: (first, second) => ({ ...first, ...second }),

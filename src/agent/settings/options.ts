@@ -46,7 +46,7 @@ export function readKeys(
     return keysIn(readText(keysFile), warn);
   } catch (error) {
     const { message, cause } = error as Error;
-    // A missing keys file is fine, because the agent writes it after its first start.
+    // A missing keys file is fine if the settings have keys, because the agent writes the file after its first start.
     if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' && keys.length > 0) return keys;
     throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${message}`);
   }

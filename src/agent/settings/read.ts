@@ -32,9 +32,9 @@ export interface ReadSettings {
    * Where each value is from, for people: `--join`, `HEARSAY_JOIN`, `/etc/hearsay/agent.json:4`, `default`.
    */
   readonly origins: Readonly<Record<SettingName, string>>;
-  /** What is wrong, a line each. The agent does not start then. */
+  /** The errors in the settings, one line each. If there are any, the agent does not start. */
   readonly problems: string[];
-  /** What has no effect, or probably not the intended one, a line each. */
+  /** One line for each setting that has no effect, or probably not the intended effect. */
   readonly warnings: readonly string[];
 }
 

@@ -51,7 +51,7 @@ export interface Setting<T = unknown> {
   readonly aliases?: readonly string[];
 }
 
-/** The longest a stop may take, below the 10 s after which containers are killed. */
+/** The longest time that leaving may take, ms. It is below the 10 s after which a stopping container is killed. */
 const LEAVE_MS = 8000;
 const HOST_PORT = parsed('"host:port" or "host"', (value) => parseHostPort(value.replace(/^:/, '0.0.0.0:'), 0, ''));
 const ADDRESS: Kind<string> = {
@@ -62,8 +62,8 @@ const ADDRESS: Kind<string> = {
 const LISTEN = listenAddress();
 
 /**
- * All settings of the agent. Its flags, its variables of the environment, the keys of its files, their
- * checks, --help and the table of docs/agent.md come from here.
+ * All settings of the agent. This table is the source of the flags, the environment variables, the keys in files, the
+ * validation of values, --help, and the table in docs/agent.md.
  */
 export const SETTINGS = {
   name: {
@@ -378,7 +378,7 @@ export type SettingName = keyof typeof SETTINGS;
 
 type ValueOf<S> = S extends { readonly kind: Kind<infer T> } ? T : never;
 
-/** The value of each setting. undefined: nobody gave one, and there is no fixed default. */
+/** The value of each setting. It is undefined when the setting was not given and has no fixed default. */
 export type Settings = {
   readonly [K in SettingName]:
     | ValueOf<(typeof SETTINGS)[K]>
@@ -401,7 +401,9 @@ export function flagOf(name: SettingName): string | undefined {
   return (SETTINGS[name] as Setting).flag === undefined ? undefined : `--${SINGULAR[name] ?? words(name)}`;
 }
 
-/** `HEARSAY_JOIN`, or undefined when only a file can give it. */
+/**
+ * Returns the setting's environment variable, such as `HEARSAY_JOIN`; undefined when only a file can give the setting.
+ */
 export function variableOf(name: SettingName): string | undefined {
   const { isFileOnly } = SETTINGS[name] as Setting;
   return isFileOnly ? undefined : `HEARSAY_${words(name).replaceAll('-', '_').toUpperCase()}`;

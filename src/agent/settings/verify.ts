@@ -68,7 +68,7 @@ function distinctIds(what: string, all: readonly { readonly id: string }[], max:
   return ids;
 }
 
-/** The folder has to exist, or be one that the agent can make. */
+/** Checks that the data folder exists, or that the agent can create it. */
 function verifyDataDir({ dataDir }: Settings): void {
   if (dataDir === undefined) return;
   let path = resolve(dataDir);

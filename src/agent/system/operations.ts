@@ -16,7 +16,8 @@ import type { Settings } from '../settings/table.ts';
 import { Systemd } from './systemd.ts';
 
 /**
- * What connects the agent with the machine that it runs on: scripts, systemd, monitoring, lists of members.
+ * Connects the agent with the machine that it runs on: handler scripts, systemd, monitoring, and the sources of
+ * members.
  */
 export class Operations {
   readonly #agent: AgentContext;
@@ -80,7 +81,7 @@ export class Operations {
     void this.#dns?.close();
   }
 
-  /** Called when the agent has left. The handlers for its leave have `deadlineMs` to finish. */
+  /** Called when the agent has left. The handler scripts that its leave has triggered get `deadlineMs` to finish. */
   async close(deadlineMs: number): Promise<void> {
     await Promise.all([
       this.#agent.files.close(),

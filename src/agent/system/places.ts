@@ -73,7 +73,10 @@ function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   return `${plain.slice(0, Math.max(0, bytesMax - HASH_CHARACTERS - 1))}-${hash}`;
 }
 
-/** Throws when the folder of a socket has left no space even for a shortened name. */
+/**
+ * Throws when the socket's path is too long. That happens when the folder's path leaves no room even for a shortened
+ * file name.
+ */
 export function checkSocketPath(socket: string): void {
   if (Buffer.byteLength(socket) > PATH_BYTES_MAX) throw new Error(`${socket} has more than ${PATH_BYTES_MAX} bytes`);
 }

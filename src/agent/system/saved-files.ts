@@ -9,7 +9,9 @@ const DELAY_MS = 1000;
  * about a tenth of its time saving a large file.
  */
 const DELAY_PER_WRITE = 10;
-/** The pause before a failed write is repeated doubles up to this, ms. */
+/**
+ * The maximum pause before a failed write is retried, ms. The pause doubles with each failure until it reaches this.
+ */
 const RETRY_MS_MAX = 8000;
 
 export const NOT_SAVED = 'it is not on disk yet';
@@ -28,7 +30,7 @@ export class SavedFiles {
     this.#log = log;
   }
 
-  /** `write` replaces the file with the present state, whole or not at all. */
+  /** Adds a file. `write` must replace the file with the present state atomically. */
   add(path: string, write: (path: string) => Promise<unknown>): SavedFile {
     const file = new SavedFile(path, write, this.#log);
     this.#files.push(file);

@@ -13,7 +13,8 @@ type Send = (path: Uint8Array, message: Uint8Array) => number;
 
 /**
  * Reports the agent's state to systemd. A unit of `Type=notify` has started when the agent says so, and with
- * `WatchdogSec=` systemd restarts an agent whose main loop hangs. Does nothing where no systemd waits.
+ * `WatchdogSec=` systemd restarts an agent whose main loop hangs. This class does nothing unless systemd has started
+ * the agent and expects notifications.
  */
 export class Systemd {
   readonly #log: { warn(fields: object, message: string): void };

@@ -88,7 +88,7 @@ export class Columns {
     const states: [id: number, state: StateLetter, since: number][] = [];
     const updates: NonNullable<Change['updates']>[number][] = [];
     for (const [i, member] of members.entries()) {
-      // Most members are the same objects at the same places as the last time.
+      // Skip unchanged members quickly. Most are the same object at the same index as in the previous list.
       if (member === before[i]) continue;
       const id = this.#ids.get(member.name) ?? this.#add(member.name);
       const row = this.#rows[id] as Row;
@@ -115,7 +115,10 @@ export class Columns {
     };
   }
 
-  /** Stores estimated round-trip times, ms, and returns those that have changed. */
+  /**
+   * Stores estimated round-trip times, ms, and returns those that have changed noticeably, as pairs of member id and
+   * round trip in hundredths of a ms.
+   */
   updateTrips(trips: Iterable<readonly [name: string, ms: number]>): readonly (readonly [number, number])[] {
     const changed: [number, number][] = [];
     for (const [name, ms] of trips) {

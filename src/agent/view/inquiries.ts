@@ -34,7 +34,10 @@ export class Inquiries {
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
-  /** The outcome and number of steps of each suspicion when it was last sent to viewers, by start time and member. */
+  /**
+   * The outcome and number of steps that were last sent to viewers for each suspicion. The key is the suspicion's start
+   * time and member.
+   */
   #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];
   /** Suspicions that had not ended when the engine was asked last. */
@@ -54,7 +57,10 @@ export class Inquiries {
     return Math.abs(this.#living() - this.#askedOf) > CHANGED_SHARE * this.#askedOf;
   }
 
-  /** To be called often: it asks again when the last answers are old. */
+  /**
+   * Fetches the health score, the round trips and the agreement again if the last answers are old. Otherwise it does
+   * nothing, so it may be called often.
+   */
   async look(): Promise<void> {
     const now = this.#clock.now();
     if (now - this.#lookedAt < (this.isOutdated ? LOOK_AGAIN_MS : LOOK_MS)) return;
@@ -97,7 +103,7 @@ export class Inquiries {
     return trips;
   }
 
-  /** Suspicions that are new or have a new step, each once. */
+  /** Removes and returns the suspicions that are new or have gained a step since the last call. */
   takeSuspicions(): readonly SuspicionReport[] {
     return this.#suspicions.splice(0);
   }

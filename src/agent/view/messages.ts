@@ -46,7 +46,7 @@ export interface Dictionaries {
 export interface Snapshot {
   /** Random name of this run of the agent. Numbers and ids of another run mean nothing. */
   readonly run: string;
-  /** The change that this snapshot ends with: the next one on the WebSocket has `number + 1`. */
+  /** The number of the last change that this snapshot includes. The next change on the WebSocket has `number + 1`. */
   readonly number: number;
   readonly at: number;
   readonly agent: AgentInfo;
@@ -57,7 +57,7 @@ export interface Snapshot {
   readonly events: readonly LiveEvent[];
   /** Suspicions that wait for an answer. */
   readonly suspicions: readonly Suspicion[];
-  /** Joins and ends in each of the last 60 minutes, oldest first. */
+  /** How many members joined, failed and left in each of the last 60 minutes, oldest first. */
   readonly lastHour: readonly { readonly joined: number; readonly failed: number; readonly left: number }[];
 }
 
@@ -71,9 +71,12 @@ export interface AgentInfo {
   readonly server: 'uws' | 'node';
   readonly profile: string;
   readonly startedAt: number;
-  /** Theoretical time for an update to reach all members, ms. A member that lags less counts as agreeing. */
+  /**
+   * Theoretical time for an update to reach all members, ms. A member whose member list lags behind ours by less than
+   * this still counts as agreeing.
+   */
   readonly newsMs: number;
-  /** Nobody can change anything over the network, because the agent has no tokens. */
+  /** True when the agent has no tokens, so that nobody can change anything over the network. */
   readonly isReadOnly: boolean;
 }
 
@@ -92,7 +95,10 @@ export interface Summary {
   readonly isJoining?: true;
   /** Services without a passing instance: how many, and the first 16. Undefined when there is none. */
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
-  /** Unavailable shards and discarded state: how many problems, and the first 16. Undefined without any. */
+  /**
+   * The problems with shards, such as unavailable shards or discarded state: their number, and the texts of the first
+   * 16. Undefined when there is none.
+   */
   readonly shardProblems?: { readonly count: number; readonly texts: readonly string[] };
   /** Undefined until the current members have been asked. They are asked only while a viewer is connected. */
   readonly agreement?: Agreement;
@@ -140,7 +146,7 @@ export interface LiveEvent {
   readonly kind: LiveEventKind;
   /** The member that it is about; -1: none. */
   readonly id: number;
-  /** What else there is to say: the text of a message, the address of a conflict. */
+  /** Further details, such as the text of a message, or the address in a name conflict. */
   readonly text?: string;
 }
 
@@ -206,7 +212,7 @@ export interface Suspicion {
   readonly longestMs: number;
   readonly shortestMs: number;
   readonly outcome: 'waiting' | 'answered' | 'failed' | 'left';
-  /** True when an observed crash has ended the suspicion, and not a timeout. */
+  /** True when the suspicion was ended by evidence that the process has crashed, and not by its timeout. */
   readonly hasCrashed?: boolean;
   readonly steps: readonly SuspicionStep[];
 }
@@ -240,13 +246,17 @@ export interface Spread {
   readonly isComplete: boolean;
 }
 
-/** `GET /v1/hearsay/check/:id`: what the check of a service instance said last. Its own member is asked. */
+/**
+ * `GET /v1/hearsay/check/:id`: the latest output of a service instance's check. The agent fetches it from the member
+ * that runs the instance.
+ */
 export interface CheckOutput {
   readonly output: string;
 }
 
 /**
- * `GET /v1/hearsay/services`. Ten thousand instances are counted, and only those with a problem are listed.
+ * `GET /v1/hearsay/services`. A service may have ten thousand instances, so they are only counted, and just those with
+ * a problem are listed.
  */
 export interface ServiceSummary {
   readonly name: string;
@@ -289,7 +299,7 @@ export interface MapSummary {
   readonly name: string;
   readonly keys: number;
   readonly bytes: number;
-  /** Members that were compared with, and how many of them had the same contents. */
+  /** The number of members with which the agent has compared this map, and how many of them had the same contents. */
   readonly compared: number;
   readonly same: number;
   readonly lastChangeAt: number;
@@ -312,7 +322,10 @@ export interface MapEntry {
   readonly at: number;
 }
 
-/** A link from the agent's zone to another zone, as its relays see it. */
+/**
+ * A link from the agent's zone to another zone, as the relays see it. Relays are the members of a zone that communicate
+ * with other zones.
+ */
 export interface Line {
   readonly zone: string;
   /** 0 while both zones have the same list of members. Otherwise the time since the lists were last equal. */

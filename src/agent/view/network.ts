@@ -16,15 +16,16 @@ const STEPS = 30;
 type Trips = Network['trips'];
 
 /**
- * Round trips between zones, and the members on a plane, from network coordinates. When members probe only their own
- * zone, there are no coordinates for other zones, and the relays' measurements are used instead.
+ * Derives two things from the members' network coordinates: the round trips between zones, and each member's position
+ * on a plane. When members probe only their own zone, there are no coordinates for other zones, and the relays'
+ * measurements are used instead.
  */
 export class NetworkView {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #idOf: (name: string) => number;
   #answer: { readonly at: number; readonly network: Promise<Network> } | undefined;
-  /** Round trips by pair of zones as they were, the oldest first. */
+  /** Earlier snapshots of the round trips between pairs of zones, the oldest first. */
   readonly #before: { readonly at: number; readonly trips: ReadonlyMap<string, number> }[] = [];
 
   constructor(cluster: Cluster, clock: Clock, idOf: (name: string) => number) {

@@ -57,7 +57,10 @@ export function stateOf({ state, standby, storeError }: ShardHostSummary): strin
   return HOST_STATES[state === 'serving' ? (standby ?? state) : state];
 }
 
-/** What one member holds of each name that it hosts: `['carts', '90 of 256 shards, draining']`. */
+/**
+ * Describes what one member holds of each set of shards that it hosts, for example `['carts', '90 of 256 shards,
+ * draining']`.
+ */
 export function holdingsOf(all: readonly ShardsSummary[], member: string): [name: string, text: string][] {
   return all.flatMap(({ name, isSingleton, count, hosts }): [string, string][] => {
     const host = hosts.find((one) => one.name === member);

@@ -36,7 +36,7 @@ export class SpreadWatch {
     this.#idOf = idOf;
   }
 
-  /** Sends a test rumor, which no program hears of, unless one was sent just before. */
+  /** Sends a test rumor, unless one was sent less than RUMOR_MS ago. Programs do not receive test rumors. */
   async start(): Promise<void> {
     if (this.#clock.now() - this.#rumorAt < RUMOR_MS) return;
     this.#rumorAt = this.#clock.now();
@@ -82,8 +82,8 @@ export class SpreadWatch {
 }
 
 /**
- * The share of members that know a rumor after some time. Gossip spreads like an epidemic, along the logistic
- * curve (Demers et al. 1987); its speed follows from the time until the last member knows.
+ * The share of members that know a rumor after some time. Gossip spreads like an epidemic, along the logistic curve
+ * (Demers et al. 1987); the curve's steepness is derived from `allMs`, the time until the last member knows the rumor.
  */
 export function expectedCurve(members: number, allMs: number): readonly (readonly [afterMs: number, share: number])[] {
   if (members < 2 || allMs <= 0) return [[0, 1]];

@@ -9,7 +9,7 @@ export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
   // Text has no control characters below the tab.
   if (start.some((byte) => byte < 9)) return undefined;
-  // The decoder holds back a character that the cut has split.
+  // Cutting the data may have split a multi-byte character. StringDecoder leaves such an incomplete character out.
   return new StringDecoder().write(start);
 }
 

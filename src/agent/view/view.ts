@@ -32,7 +32,10 @@ const UNWATCHED_MS = 5000;
 const HEARTBEAT_MS = 2000;
 /** How long an outdated snapshot is still served, ms. That is safe because viewers also get the changes since then. */
 const SNAPSHOT_MS = 1000;
-/** Changes since the snapshot that are kept for new viewers. */
+/**
+ * Maximum number of changes since the last snapshot that are kept, so that a new viewer can catch up from that
+ * snapshot.
+ */
 const RECENT_MAX = 64;
 /** Maximum number of disagreeing members, and of down services, whose names are sent to viewers. */
 const NAMED_MAX = 16;
@@ -89,7 +92,10 @@ export class View implements Channel {
   #snapshot: (PackedSnapshot & { readonly number: number; readonly madeAt: number }) | undefined;
   /** Changes since the snapshot, for viewers that have it. */
   #recent: string[] = [];
-  /** True when a change other than a heartbeat has been sent since the snapshot. */
+  /**
+   * True when a change has been sent since the snapshot was built. The empty changes that serve as heartbeats do not
+   * count.
+   */
   #isOutdated = false;
 
   constructor(agent: AgentContext, clock: Clock) {
@@ -126,7 +132,7 @@ export class View implements Channel {
     this.#viewers++;
     for (const change of this.#recent) viewer.send(change);
     void this.#inquiries.lookAtSuspicions();
-    // The first viewer wants to know at once whether everybody agrees.
+    // Ask now, so that the first viewer sees at once whether all members agree on the member list.
     void this.#inquiries.look();
     void this.#agent.shards.refresh();
     this.#schedule(this.#events.length > 0 ? 0 : HEARTBEAT_MS);
@@ -136,7 +142,7 @@ export class View implements Channel {
     this.#viewers--;
   }
 
-  /** The members and what happened lately: at most a second old. */
+  /** Returns a snapshot of the members and the recent events. It is at most a second old. */
   snapshot(): PackedSnapshot {
     this.#refresh();
     const now = this.#clock.now();
@@ -177,7 +183,10 @@ export class View implements Channel {
     };
   }
 
-  /** Reads the pending changes now. While no viewer is connected, they are not read as they arrive. */
+  /**
+   * Reads the pending changes now. This is needed because changes are not read as they arrive while no viewer is
+   * connected.
+   */
   #refresh(): void {
     if (this.#clock.now() - this.#changedAt >= CHANGE_MS) this.#change();
   }

@@ -40,7 +40,7 @@ class QueueSubject {
     }
   }
 
-  /** Ten messages. Each replaces the one about the same member. */
+  /** Queues ten messages. Each replaces the queued message about the same member. */
   enqueue(): void {
     const { u32, itemsOffset } = this.queue;
     for (let i = 0; i < BATCH; i++) {

@@ -128,8 +128,8 @@ function perMember(name: string, members: number, work: (subject: TableSubject, 
 }
 
 /**
- * Restores the empty table before each run. The copying is part of the measured time for both
- * implementations.
+ * The case of a first join, which merges into an empty table. Each run first restores the empty table from a copy. That
+ * copying is part of the measured time for both implementations.
  */
 function emptyCase(members: number): BenchCase {
   return {

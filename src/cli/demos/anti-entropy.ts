@@ -181,7 +181,7 @@ class Show {
     this.results['load'] = { writes: this.#writes, deletes: this.#deletes, sameAfterMs: sameMs, ...this.#traffic() };
   }
 
-  /** Cuts the nodes into two halves that both continue to write. */
+  /** Partitions the nodes into two halves, both of which continue to write. */
   async #divide(): Promise<{ readonly heal: () => void }> {
     const { seconds: lasts } = this.#options;
     const fleet = this.#fleet;

@@ -27,7 +27,10 @@ export interface FleetNode {
   /** ip:port */
   readonly address: string;
   readonly cluster: Cluster;
-  /** Number of members that it knows as alive or suspect, with itself. Counted from its events. */
+  /**
+   * The number of members that this node sees as alive or suspect, including itself. It is counted from the node's
+   * events.
+   */
   known: number;
 }
 
@@ -164,7 +167,7 @@ export class Fleet {
     cluster.on('suspect', (member) => notify('suspect', member.name));
     cluster.on('update', (member) => notify('update', member.name));
     cluster.on('message', (message) => notify('message', message.from));
-    // When one node ends with an error, the demonstration continues.
+    // Ignore 'error' events, so that the demonstration continues when one node ends with an error.
     cluster.on('error', () => undefined);
   }
 

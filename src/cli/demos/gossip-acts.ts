@@ -121,7 +121,10 @@ export async function join(
   terminal.at(elapsed(), terminal.color.green(`all ${size} members know all ${size}`));
 }
 
-/** Waits until the join updates have been sent, so that the rumor spreads alone. */
+/**
+ * Waits until the nodes have finished gossiping about the joins, so that the test rumor does not compete with other
+ * updates.
+ */
 export async function waitUntilQuiet({ fleet, terminal, signal, config }: Show): Promise<void> {
   const limitMs = performance.now() + 12_000;
   let before = -1;

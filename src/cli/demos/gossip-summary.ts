@@ -4,7 +4,7 @@ import type { Measured, Show } from './gossip-acts.ts';
 const LABEL_COLUMNS = 48;
 /** A measured value agrees with the theory when they differ at most by this factor. */
 const AGREES_RATIO = 2;
-/** Times that differ by less than this always agree: two gossip ticks. */
+/** Two times that differ by less than this always count as agreeing, ms. It equals two gossip intervals. */
 const AGREES_MS = 400;
 const count = new Intl.NumberFormat('en-US');
 
@@ -22,7 +22,7 @@ export interface SummaryContext {
   readonly loss: number;
   readonly seed: number;
   readonly wallMs: number;
-  /** The longest time in which this process, with all its nodes, did not run. */
+  /** The longest pause of this process, during which none of its nodes could run, ms. */
   readonly longestPauseMs: number;
   readonly problem: string | undefined;
 }

@@ -243,7 +243,9 @@ function say(stage: Stage, text: string): void {
   stage.terminal.at(performance.now() - stage.fromMs, text);
 }
 
-/** Prints something that we have done to the network, which is no event. */
+/**
+ * Prints a note about a change that the demonstration has made to the network, as opposed to an event of the cluster.
+ */
 function note(stage: Stage, text: string): void {
   const { dim } = stage.terminal.color;
   say(stage, dim(`~ ${text}`));

@@ -51,7 +51,7 @@ export class Theory {
     return (this.#pace.gossipNodes * (1 - this.#loss)) / this.#pace.gossipIntervalMs;
   }
 
-  /** Members that know a rumor t ms after its birth, its origin included. */
+  /** The expected number of members that know a rumor `ms` after it was first sent, including its sender. */
   reached(ms: number): number {
     return this.n / (1 + (this.n - 1) * Math.exp(-this.beta * ms));
   }

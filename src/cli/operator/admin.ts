@@ -7,7 +7,7 @@ import { printJson } from '../output/output.ts';
 import { many, Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
-/** Up to this many members are named. Of the others only the number is printed. */
+/** Up to this many members are printed by name. Any further members are only counted. */
 const NAMED_MAX = 20;
 
 export function reachabilityCommand(): Command {

@@ -30,7 +30,7 @@ prints the effective values and their sources.`,
   command.option('--dev', 'start three members in this process, for trying things out');
   addSettings(command);
   return command.action(async (flags: AgentFlags) => {
-    // Loaded here, because no other command needs the agent and the library.
+    // Import this lazily, because no other command needs the code of the agent and the library.
     const { verifiedSettings } = await import('../../agent/settings/verify.ts');
     const read = () => verifiedSettings(sourcesOf(flags));
     const settings = read();

@@ -32,7 +32,7 @@ function agentOption(flags: string, description: string, variable?: string): Opt
   return new Option(flags, variable ? `${description}; also ${variable}` : description).helpGroup('Which agent:');
 }
 
-/** Connects to the agent that the flags name, or else the environment. */
+/** Connects to the agent that the flags name. Without such flags, the environment variables select the agent. */
 export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<AgentClient> {
   await warnOfVariables();
   const agent = flags.agent || (flags.httpAddr ? undefined : variable('HEARSAY_AGENT'));

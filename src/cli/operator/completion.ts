@@ -62,7 +62,7 @@ Examples:
 
 /** Prints all completions of the last word, one on each line. */
 export async function printCandidates(program: Command, words: readonly string[]): Promise<void> {
-  // The shell passes the word as it was typed, with its backslashes.
+  // Remove the escaping backslashes, because the shell passes the word exactly as it was typed.
   const typed = (words.at(-1) ?? '').replace(/\\(.?)/g, '$1');
   const all = await candidates(program, words.slice(0, -1), typed);
   // Skip names with control characters: a tab or newline would split a name in the output, and the other control

@@ -90,7 +90,10 @@ async function all(lines: AsyncIterable<string>): Promise<string[]> {
   return found;
 }
 
-/** If one answer fails, the report still contains the others. */
+/**
+ * Fetches one answer for the report. If the agent refuses the request, this returns the error as text, so that the
+ * report still contains the other answers.
+ */
 async function answerOf(agent: AgentClient, path: string): Promise<string> {
   try {
     const text = await agent.text('GET', path);

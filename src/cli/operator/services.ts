@@ -9,8 +9,8 @@ import { many, Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 /**
- * Only the first this many instances of a service are shown with the reason for their status, because each reason is
- * fetched from the instance's member.
+ * Maximum number of a service's instances that are shown with the reason for their status. The number is limited
+ * because each reason must be fetched from the instance's member.
  */
 const REASONS_MAX = 20;
 

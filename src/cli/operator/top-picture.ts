@@ -21,7 +21,9 @@ export interface TopPicture {
   readonly now: number;
 }
 
-/** The worst first. When a square stands for several members, it shows the worst state among them. */
+/**
+ * The member states, the worst first. When a square stands for several members, it shows the worst state among them.
+ */
 const STATES = ['failed', 'suspected', 'blocked', 'alive', 'left'] as const satisfies readonly StateName[];
 /** For terminals without colours. */
 const LETTERS: Readonly<Record<StateName, string>> = {

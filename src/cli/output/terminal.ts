@@ -83,7 +83,7 @@ export function many(count: number, what: string): string {
   return `${count.toLocaleString('en-US')} ${what}${count === 1 ? '' : 's'}`;
 }
 
-/** Left-aligned to this many columns. Colours do not count. */
+/** Pads a text with spaces on the right to this many columns. Colour codes do not count towards the width. */
 export function pad(text: string, columns: number): string {
   return text + ' '.repeat(Math.max(0, columns - stripVTControlCharacters(text).length));
 }

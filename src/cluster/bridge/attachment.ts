@@ -5,8 +5,8 @@ import type { RuntimeSettings } from '../options.ts';
 import type { Bridge, RuntimeSink } from './bridge.ts';
 
 /**
- * The settings that a Cluster itself reads. A simulated one has no `profile`, because its engine is
- * configured already.
+ * The settings that a Cluster itself reads. A simulated Cluster has no `profile`, because its engine is configured
+ * already.
  */
 export type ClusterSettings = Pick<RuntimeSettings, 'name' | 'keys' | 'label' | 'tuning'> &
   Partial<Pick<RuntimeSettings, 'profile'>>;

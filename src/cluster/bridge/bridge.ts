@@ -43,9 +43,9 @@ export interface RuntimeCommands {
   /** Announces that the named failed members have left. Returns how many of them really were in the failed state. */
   giveUp: { args: [names: readonly string[]]; answer: number };
   /**
-   * Answers once the runtime has processed all earlier commands and its event loop has run another iteration. A worker
-   * reads its message port until the port is empty. If the answer were immediate, the caller could keep the port full
-   * of commands, and the worker would never get to its sockets.
+   * Answers once the runtime has processed all earlier commands and its event loop has run another iteration. The extra
+   * iteration is needed because a worker reads its message port until the port is empty. If the answer were immediate,
+   * the caller could keep the port full of commands, and the worker would never get to its sockets.
    */
   barrier: { args: []; answer: undefined };
   stats: { args: []; answer: ClusterStats };
@@ -76,7 +76,10 @@ export interface RuntimeHello {
 
 /** Receives the runtime's unsolicited reports. */
 export interface RuntimeSink<Event = GossipEvent> {
-  /** Call `taken` when the program has received all these events. At most two batches are outstanding at a time. */
+  /**
+   * Passes a batch of events to the program. Call `taken` when the program has received all these events. At most two
+   * batches are outstanding at a time.
+   */
   events(events: readonly Event[], taken: () => void): void;
   /**
    * A line for the log. A line with a `code` must not be lost: if there is no logger, it is emitted as a process
@@ -140,7 +143,10 @@ export type ToWorker =
 
 /** From the worker to the Cluster. */
 export type FromWorker =
-  /** A batch that holds only one run of member events (change-log.ts), sent as the run's position in SharedRuns. */
+  /**
+   * A batch whose only content is one run of member events (change-log.ts). The number is the position of that run in
+   * the shared memory of SharedRuns.
+   */
   | number
   /** One chunk of data that has arrived on a link (link-records.ts). */
   | Uint8Array
@@ -149,7 +155,7 @@ export type FromWorker =
   | { readonly kind: 'failed'; readonly error: WireError }
   | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
-  /** Asks for the addresses behind a source of seeds. The answer is 'found'. */
+  /** Asks the application's thread to look up the addresses of a seed source. It replies with a 'found' message. */
   | { readonly kind: 'lookUp'; readonly id: number; readonly source: string }
   /** Asks whether the application's event loop is running. The answer goes into shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }

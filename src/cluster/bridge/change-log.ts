@@ -5,7 +5,7 @@ import type { MemberLog } from '../../protocol/base/config.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
 
-/** Maximum number of changes in a run. The program's thread decodes a run at once, in about a ms. */
+/** Maximum number of changes in a run (see Changes). The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
 /**
  * The normal size of the buffer, in words: enough for one run (see Changes) of typical members. If the buffer has grown
@@ -25,7 +25,10 @@ export interface Changes {
 
 export type RuntimeEvent = GossipEvent | Changes;
 
-/** Says which members are needed as objects on the engine's thread. 'remote' means those that are not on loopback. */
+/**
+ * Says which members the engine's thread needs as objects, and not only as bytes. 'remote' means the members whose
+ * address is not a loopback address.
+ */
 export type Wanted = 'none' | 'remote' | 'all';
 
 /** Records the engine's events about members as bytes, so that the engine's thread allocates no objects for them. */

@@ -38,7 +38,7 @@ export function broadcastOptions(options: BroadcastOptions): [BroadcastMode, unk
   return [{ wantsReport, isOrdered: order === 'sender', hasTopic: topic !== undefined }, topic];
 }
 
-/** How many members have a broadcast. The sender is not counted. */
+/** The result of a broadcast: how many members have received it. The sender is not counted. */
 export interface Delivery {
   /** Members that have it. */
   readonly delivered: number;

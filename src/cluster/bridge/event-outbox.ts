@@ -13,11 +13,13 @@ const UNTAKEN_MAX = 2;
 
 /** Limits for events that wait because the program is slow. */
 export interface EventLimits {
-  /** Number of 'message', 'conflict' and 'probe' events. A batch of broadcasts is one event. */
+  /** Maximum number of waiting 'message', 'conflict' and 'probe' events. A batch of broadcasts is one event. */
   readonly messages: number;
   /** Bytes of the payloads of messages. */
   readonly messageBytes: number;
-  /** Number of waiting events about members above which the events of each member are merged. */
+  /**
+   * When more than this many events about members are waiting, the events of each member are merged (see MergedEvents).
+   */
   readonly memberEvents: number;
 }
 

@@ -139,7 +139,10 @@ class Change {
     return new Map(lists.map(([name, { fingerprints }]) => [name, fingerprints]));
   }
 
-  /** Asks all members to do a step. Ends when all have answered, or when one blocks the change. */
+  /**
+   * Asks all members to do a step. Resolves when all have answered, or when one member prevents the key change from
+   * continuing.
+   */
   async ask(data: Uint8Array): Promise<Map<string, Uint8Array>> {
     const { members, ask, failed } = this.#port;
     const done = new Map<string, Uint8Array>();

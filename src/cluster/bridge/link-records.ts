@@ -1,5 +1,5 @@
-// A turn that sends a single message produces one short record. That record crosses threads as plain bytes, because
-// cloning nested objects takes 50 % longer.
+// A turn of the event loop that sends a single message produces one short record. That record crosses threads as plain
+// bytes, because cloning nested objects takes 50 % longer.
 //
 //   id i32 | credit u32 | data
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';

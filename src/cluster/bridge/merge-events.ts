@@ -1,7 +1,7 @@
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
 
-/** The events of one member, reduced to the necessary ones. */
+/** The waiting events about one member, reduced to those that the program still needs. */
 interface Timeline {
   /** True when the first event was a join: the member was not alive before. */
   readonly beganWithJoin: boolean;

@@ -196,7 +196,10 @@ export class PacedBridge implements Bridge {
     return true;
   }
 
-  /** Waits up to half of the timeout for queued messages to be sent, and then leaves. A timeout of 0 means none. */
+  /**
+   * Waits up to half of the timeout for queued messages to be sent, and then leaves. A `timeoutMs` of 0 means no time
+   * limit.
+   */
   async #leave(timeoutMs: number): Promise<boolean> {
     const beganMs = this.#clock.now();
     let cancel: (() => void) | undefined;

@@ -34,7 +34,10 @@ export class Receipts {
     this.collect();
   }
 
-  /** For the engine's thread: calls the callbacks of the batches that were taken. */
+  /**
+   * Called on the engine's thread. It runs the `taken` callback of each batch that the program has taken since the last
+   * call.
+   */
   collect(): void {
     const untaken = this.#untaken;
     do {

@@ -1,7 +1,10 @@
 import type { Distances } from '../../layers/coordinates/coordinates.ts';
 import type { Clock } from '../../util/clock.ts';
 
-/** Members queried per step. With the pause between steps this gives 2,000 per second, as for other requests. */
+/**
+ * The number of members that are pinged per step. With a pause of STEP_MS between steps, that makes 2,000 per second,
+ * the same rate as for other requests.
+ */
 const MEMBERS_PER_STEP = 20;
 const STEP_MS = 10;
 /** Number of pings per member. There are several, because a packet may be lost. */

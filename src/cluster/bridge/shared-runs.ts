@@ -8,8 +8,8 @@ const UNREAD = 0;
 const FIRST = 1;
 
 /**
- * Carries runs of the change log to the program's thread in shared memory. The message for a run then holds only the
- * run's position, and posting it costs half as much as cloning an array.
+ * Carries runs of member events (see change-log.ts) to the program's thread in shared memory. The message for a run
+ * then holds only the run's position, and posting it costs half as much as cloning an array.
  */
 export class SharedRuns {
   readonly #words: Int32Array;

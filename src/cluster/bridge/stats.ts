@@ -51,13 +51,18 @@ export interface ClusterStats {
    * slow.
    */
   readonly events: EventStats;
-  /** The links to other members. Absent until the first one. */
+  /** The statistics of the links to other members. Absent until the first link exists. */
   readonly links?: LinkStats;
   /** One entry for each name opened with shards() or singleton(). Absent if there is none. */
   readonly shards?: readonly ShardStats[];
-  /** One entry for each open map, also for those of the registry and of shards. Absent without any. */
+  /**
+   * One entry for each open map, including the maps that the registry and the shards use. Absent when no map is open.
+   */
   readonly maps?: readonly MapUsage[];
-  /** Time until `registry.fetch()` has its response's headers or fails, by host name. Absent before the first. */
+  /**
+   * The latency of `registry.fetch()` for each host name: the time until the response's headers arrive or the call
+   * fails. Absent before the first call.
+   */
   readonly fetchLatency?: Readonly<Record<string, Latency>>;
 }
 

@@ -29,8 +29,9 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
 const EPOCH_JITTER_MS = 1000;
 
 /**
- * Keeps the previous epoch unless the wall clock was adjusted. The computed epoch jitters from call to call, and must
- * be stable because a suspicion is identified by its start time.
+ * Returns the previous epoch (the wall-clock time at which the engine's clock was 0), unless the wall clock was
+ * adjusted. The computed epoch jitters from call to call, and must be stable because a suspicion is identified by its
+ * start time.
  */
 export function steadyEpoch(beforeMs: number, nowMs: number): number {
   return Math.abs(nowMs - beforeMs) < EPOCH_JITTER_MS ? beforeMs : nowMs;

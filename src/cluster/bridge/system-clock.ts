@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Clock } from '../../util/clock.ts';
 
-/** The async context in which this module was loaded, which belongs to no request. */
+/** The async context in which this module was loaded, which belongs to none of the application's requests. */
 const noRequest = new AsyncResource('hearsay');
 
 /**
@@ -33,7 +33,7 @@ export function systemClock(unref: boolean, hasRequests = true): Clock {
   };
 }
 
-// Keep the original function, so that a test that replaces it later does not stop us.
+// Keep a reference to the original setImmediate, so that hearsay keeps working when a test installs fake timers later.
 const { setImmediate: realImmediate } = globalThis;
 
 /** Calls `run` in the next turn of the event loop, after all promises that can settle have settled. */

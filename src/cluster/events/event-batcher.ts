@@ -23,7 +23,7 @@ export class EventBatcher<T> {
   #isHeld: boolean;
   readonly #waiting: (() => void)[] = [];
 
-  /** `isHeld`: deliver nothing before release(). `now` returns ms of any clock. */
+  /** With `isHeld`, no event is delivered until release() is called. `now` returns the time in ms, on any clock. */
   constructor(deliver: (event: T) => void, isHeld: boolean, now: () => number = () => performance.now()) {
     this.#deliver = deliver;
     this.#isHeld = isHeld;

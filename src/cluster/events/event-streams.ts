@@ -15,7 +15,7 @@ export class EventStreams {
     return this.#buffers.size > 0 || eventChannel.hasSubscribers;
   }
 
-  /** Opens a buffer for one reader. With `isOver` it ends at once. */
+  /** Opens an event buffer for one reader. If `isOver` is true, the buffer's iterator ends at once. */
   open(options: unknown, isOver: boolean, clock: Clock, warn: Warn): EventBuffer<ClusterEvent> {
     const { signal, capacity } = eventsArguments(options);
     const close = (): void => buffer.close();

@@ -56,7 +56,8 @@ export function messageOf(event: Extract<GossipEvent, { readonly type: 'message'
 /** Everything a cluster reports, by event name. */
 export interface ClusterEventMap {
   /**
-   * A member has joined, or is back after it was dead or left. At the start also this node itself (`isSelf`).
+   * A member has joined, or is back after it was dead or left. At the start, it is also emitted for this node itself
+   * (`isSelf`).
    */
   join: [member: Member];
   /** A member's metadata changed. */
@@ -67,7 +68,7 @@ export interface ClusterEventMap {
   alive: [member: Member];
   /** A member failed. `member.failure` says whether it has crashed or fallen silent. */
   dead: [member: Member];
-  /** A member left on purpose. Also this node itself (`isSelf`), when leave() is called. */
+  /** A member left on purpose. It is also emitted for this node itself (`isSelf`) when leave() is called. */
   leave: [member: Member];
   /**
    * This node was declared dead, after a pause or a partition, and is a member again. It has missed the broadcasts of
@@ -139,7 +140,10 @@ export type ClusterEvent =
   | { readonly type: 'conflict'; readonly conflict: Conflict }
   | { readonly type: 'zoneUnreachable' | 'zoneReachable'; readonly zone: string };
 
-/** The size of an event in a buffer: the data of a message. Other events are small and count as 0. */
+/**
+ * The number of bytes that an event counts for in a buffer. A message counts with the length of its data. Other events
+ * are small and count as 0.
+ */
 export function dataBytes(event: ClusterEvent): number {
   return 'message' in event ? event.message.data.length : 0;
 }

@@ -40,8 +40,8 @@ export function warn(logger: Logger, code: WarningCode, fields: object, message:
 }
 
 /**
- * Returns the logger to use. A console would print an object on many lines and the message last, so it gets
- * one line of text instead.
+ * Returns the logger to use. A `console` is wrapped so that it gets one line of text per entry. Otherwise it would
+ * print the fields on many lines, and the message last.
  */
 export function readableLogger(logger: Logger | undefined): Logger {
   if (logger === undefined) return silentLogger;

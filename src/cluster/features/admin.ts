@@ -36,7 +36,10 @@ export type { Agreement } from '../../layers/reports/reports.ts';
 
 const ASK_DEFAULT = 64;
 const TIMEOUT_MS = 2000;
-/** Number of members that are pruned in one step. The next step follows after that update has been sent. */
+/**
+ * Number of members that are pruned in one step. The next step follows after the updates about these members have been
+ * sent.
+ */
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
 /**
@@ -59,7 +62,10 @@ export interface News {
 
 /** How an update has spread. */
 export interface Spread {
-  /** When each member received it, by name, in ms after the first member. The first member comes first. */
+  /**
+   * When each member received the update, by name, in ms after the first member did. The entries begin with that first
+   * member.
+   */
   readonly arrivals: ReadonlyMap<string, number>;
   /** Members that answered, but have not received it or have forgotten it. */
   readonly unaware: readonly string[];
@@ -207,8 +213,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Takes the service instances of a member out of rotation, or with `undo` puts them back. They stay drained
-   * until then, or until their process restarts. Returns how many there are. Rejects with ERR_TIMEOUT when
+   * Takes the service instances of a member out of rotation, or with `undo` puts them back. They stay drained until a
+   * call with `undo`, or until their process restarts. Returns the number of instances. Rejects with ERR_TIMEOUT when
    * the member does not answer, and with ERR_LAYER_UNKNOWN when it cannot do this.
    */
   async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
@@ -282,9 +288,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Prunes failed members: all members then see them as left, and no longer try to reach them. This goes
-   * slowly, so that thousands cause no burst. If such a member is still alive, it comes back by itself.
-   * Returns how many were pruned. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
+   * Prunes failed members: all members then see them as left, and no longer try to reach them. Members are pruned in
+   * small steps, so that pruning thousands causes no burst of gossip. If such a member is still alive, it comes back by
+   * itself. Returns how many were pruned. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
    */
   async prune(options: PruneOptions = {}): Promise<number> {
     const { names, olderThanMs, signal, onProgress } = optionsArgument(options, {

@@ -6,15 +6,15 @@ import { basename, dirname, join } from 'node:path';
 const LEFT_OVER_MS = 600_000;
 
 /**
- * Writes a file completely or not at all. It first writes a temporary file. When everything is on disk, this
- * replaces the old file. So nobody finds half a file, even when the disk is full, the machine fails, or
- * another process writes the same file. Only its owner may read it. Resolves with its length.
+ * Writes a file completely or not at all. It first writes a temporary file. When everything is on disk, this replaces
+ * the old file. So nobody finds half a file, even when the disk is full, the machine fails, or another process writes
+ * the same file. Only the file's owner may read the file. Resolves with its length.
  */
 export async function writeAtomically(file: string, chunks: Iterable<Uint8Array>): Promise<number> {
   await removeLeftOvers(file);
   const temporary = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   try {
-    // 'wx' does not follow a link that somebody else has put there.
+    // The flag 'wx' fails if the path exists, so it does not follow a symbolic link that somebody else has put there.
     const handle = await open(temporary, 'wx', 0o600);
     let length = 0;
     try {
@@ -50,8 +50,8 @@ export async function readStart(file: string, length: number): Promise<Uint8Arra
 }
 
 /**
- * When the disk gets full, the system may write only a part of the bytes without an error. The next call then
- * reports it.
+ * Writes in a loop, because on a nearly full disk the system may write only a part of the bytes without an error. The
+ * next write then reports the error.
  */
 async function writeAll(handle: FileHandle, bytes: Uint8Array): Promise<void> {
   for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
@@ -72,7 +72,10 @@ async function removeLeftOvers(file: string): Promise<void> {
   }
 }
 
-/** Makes a renaming permanent. Windows cannot open directories, and does not need this. */
+/**
+ * Flushes a directory to disk, so that a rename in it survives a crash. Windows cannot open directories, and does not
+ * need this.
+ */
 async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return;
   const handle = await open(path, 'r');

@@ -81,7 +81,7 @@ export class ClusterShards {
     this.#warn = warn;
   }
 
-  /** The statistics of each name; undefined until a name is opened. */
+  /** The statistics of each set of shards or singleton; undefined until the first one is opened. */
   get stats(): ShardStats[] | undefined {
     return this.#groups?.all.size ? [...this.#groups.all.values()].map(({ stats }) => stats) : undefined;
   }

@@ -18,8 +18,8 @@ export type Combine = keyof typeof COMBINE;
 /** Options of an `ask()` to all members, whose answers are aggregated. */
 export interface CombineOptions<C extends Combine = Combine> extends TopicOptions {
   /**
-   * `count`: how many members have given each answer. `sum`: of numbers. `top`: the largest numbers. `first`:
-   * the first answers that are not empty.
+   * How the answers are combined. `count` counts how many members have given each answer. `sum` adds numeric answers.
+   * `top` keeps the largest numbers. `first` keeps the first answers that are not empty.
    */
   readonly combine: C;
   /** Maximum number of answers of `top` and `first`, up to 100. Default 10. */

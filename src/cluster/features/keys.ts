@@ -35,9 +35,8 @@ export class ClusterKeys {
   }
 
   /**
-   * Does one step of rotate() at all members: accept another key, encrypt with it, or forget it. For `use`
-   * and `remove`, the fingerprint from survey() is enough. While a member encrypts with a key, no member
-   * forgets it.
+   * Does one step of rotate() at all members: accept another key, encrypt with it, or forget it. For `use` and
+   * `remove`, the fingerprint from survey() is enough. No member removes a key while any member still encrypts with it.
    */
   async change(
     step: 'add' | 'use' | 'remove',

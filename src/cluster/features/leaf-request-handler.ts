@@ -12,7 +12,7 @@ import type { ClusterNode } from './node.ts';
 import { SERVICES_MAP } from './registry-port.ts';
 import type { Answers } from './requests.ts';
 
-/** Longest list of entries for a leaf, in bytes of keys and values. */
+/** The maximum size of a list of map entries that is sent to a leaf, in bytes of keys and values. */
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
 
 interface RequestTarget extends ClusterNode {

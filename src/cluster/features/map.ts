@@ -28,7 +28,7 @@ import { readStart, writeAtomically } from './atomic-file.ts';
 import type { MapWarning } from './map-warnings.ts';
 
 const BUFFER_DEFAULT = 1024;
-/** Timeout of an exchange, ms. Normally the exchange ends by itself earlier. */
+/** Timeout of an anti-entropy exchange with another member, ms. Normally the exchange ends by itself earlier. */
 const EXCHANGE_TIMEOUT_MS = 60_000;
 /** How long restore() waits for the comparison with other members, ms. */
 const VERIFY_MS = 5000;
@@ -169,7 +169,10 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.entries();
   }
 
-  /** Number of keys that everybody may write. They are counted at each call, so this is O(n). */
+  /**
+   * The number of shared keys, which are the keys that every node may write. They are counted at each call, so this is
+   * O(n).
+   */
   get size(): number {
     return this.#map.size;
   }

@@ -31,7 +31,8 @@ export class ClusterMaps {
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
-    // A map that was opened only for leaves is reopened, so that the program's options apply.
+    // If the map was opened only on behalf of leaves, close it, so that it is reopened below with the program's
+    // options.
     if (this.#lent.delete(name) && options !== undefined) this.#maps.get(name)?.close();
     const known = this.#maps.get(name);
     if (known) {

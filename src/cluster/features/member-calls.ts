@@ -109,8 +109,8 @@ export class MemberCalls {
   }
 
   /**
-   * Waits up to half of the timeout for the queued messages to be written, and then calls `leave`. A timeout of 0 means
-   * none.
+   * Waits up to half of the timeout for the queued messages to be written, and then calls `leave`. A `timeoutMs` of 0
+   * means no time limit.
    */
   async beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     if (!this.#calls) return leave(timeoutMs);

@@ -54,8 +54,8 @@ async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> 
 }
 
 /**
- * Distances from this node to all members. Nobody probes members of other zones, so those members get the distance of
- * their zone.
+ * Distances from this node to all members. Members probe only inside their own zone, so a member of another zone is
+ * given the distance to that zone.
  */
 export async function distancesTo(
   members: readonly Pick<MemberInfo, 'name' | 'meta'>[],

@@ -26,7 +26,10 @@ export interface OperatorShards {
 /** Maximum number of map names in one answer, so that the answer stays within its size limit. */
 const NAMES_MAX = 200;
 
-/** The request is untrusted network input. Returns undefined when this version does not know it. */
+/**
+ * Answers an operator's request, which is untrusted network input. Returns undefined when this version of hearsay does
+ * not know the request.
+ */
 export async function answerOperator(
   port: OperatorPort,
   shards: OperatorShards,

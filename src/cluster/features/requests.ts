@@ -29,7 +29,7 @@ const ERROR_CHARACTERS = 1000;
 const ASK_TIMEOUT_MS = 5000;
 /** Longest request to all members. It has to fit into a packet. */
 const ASKED_ALL_BYTES_MAX = 1000;
-/** Time for a member to describe the problem of its service, ms. */
+/** How long a member may take to say why one of its service instances is not healthy, ms. */
 const EXPLAIN_TIMEOUT_MS = 5000;
 
 /** A request from ask(), sent by another member's program or by our own. */
@@ -73,7 +73,7 @@ export class Requests {
   readonly #router: AskRouter;
   /** The handlers, by topic. Requests without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
-  /** Describes the problem of an instance that runs on this node. */
+  /** Returns the reason why a service instance that runs on this node is not healthy. */
   explainer: ((instance: string) => string) | undefined;
   /** Saves the keys after another member has changed them. */
   keySaver: (() => Promise<void>) | undefined;

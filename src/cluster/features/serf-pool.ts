@@ -48,7 +48,7 @@ export class SerfPool {
   #asking: Promise<boolean> | undefined;
   #reactions = 0;
   #secondMs = 0;
-  /** One callback per running pause, which ends that pause. */
+  /** One callback for each pause that is in progress. Calling it ends that pause early. */
   readonly #pauses = new Set<() => void>();
 
   constructor(port: Omit<RejoinPort, 'intervalMs'>, onRefused: () => void) {
@@ -80,7 +80,10 @@ export class SerfPool {
     });
   }
 
-  /** Takes every event of the engine. Returns true for an intent, which is not for the program. */
+  /**
+   * Call this with every event of the engine. Returns true when the event is a Serf intent, which must not be passed to
+   * the program.
+   */
   takes(event: GossipEvent): boolean {
     if (event.type === 'message') {
       const intent = event.via === 'broadcast' ? undefined : parseIntent(event.payload);
@@ -156,7 +159,10 @@ export class SerfPool {
     return isRefused;
   }
 
-  /** Applies an intent. Returns true when it is new, so that other agents need it. */
+  /**
+   * Applies a join or leave intent. Returns true when the intent is new to us, and so should be passed on to other
+   * agents.
+   */
   #learn(intent: Intent): boolean {
     const { name, time, isLeave } = intent;
     this.#time = Math.max(this.#time, time + 1);

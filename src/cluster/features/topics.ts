@@ -56,7 +56,7 @@ export class Subscriptions {
     const subscriptions = this.#byTopic.get(this.#lastTopic);
     if (subscriptions === undefined) return;
     const message: TopicMessage = { topic: this.#lastTopic, from, data: body.subarray(this.#lastHead.length), via };
-    // A copy, because a listener may subscribe or unsubscribe while it is called.
+    // Iterate over a copy, because a listener may subscribe or unsubscribe while it is called.
     for (const { listener } of [...subscriptions]) listener(message);
   }
 }

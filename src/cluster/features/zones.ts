@@ -18,7 +18,9 @@ export interface ZoneInfo {
   readonly isOwn: boolean;
   /** False when no member of our zone can reach it. Its members then keep their last status. */
   readonly isReachable: boolean;
-  /** The last round trip to it, ms. The three oldest members of a zone measure it. */
+  /**
+   * The latest round trip to this zone, ms. It is measured by the relays, which are the three oldest members of a zone.
+   */
   readonly roundTripMs: number | undefined;
   /**
    * 0 while our zone and this one have the same list of members. Otherwise the time since the lists were last equal,
@@ -29,7 +31,7 @@ export interface ZoneInfo {
   readonly traffic: ZoneLinkTraffic | undefined;
 }
 
-/** Bytes of packets, and of the streams that were opened on our side. */
+/** The traffic with another zone, bytes. It counts all packets, but only those streams that were opened on our side. */
 export interface ZoneLinkTraffic {
   /** To that zone. */
   readonly sent: number;
@@ -69,7 +71,7 @@ interface Census {
   zones?: { readonly own: string | undefined; readonly counts: readonly (readonly [string, number])[] };
 }
 
-/** Maximum number of answers of oldestOf() that are kept for a list. */
+/** Maximum number of results of oldestOf() that are cached for one member list. */
 const ANSWERS_MAX = 100;
 
 /**
@@ -92,7 +94,10 @@ function placeOf(member: Member): ZoneTags | undefined {
   return places.get(member);
 }
 
-/** The oldest living member. `all` is the same array until a member changes. Throws ERR_ARGUMENT_INVALID. */
+/**
+ * The oldest living member. The result is cached for the array `all`, which stays the same object until a member
+ * changes. Throws ERR_ARGUMENT_INVALID.
+ */
 export function oldestOf(all: readonly Member[], options: OldestOptions): Member | undefined {
   const { tag, zone } = optionsArgument(options, { tag: AS_IS, zone: AS_IS });
   if (zone !== undefined && typeof zone !== 'string')

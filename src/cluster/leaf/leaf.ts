@@ -120,9 +120,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   /**
-   * Resolves when a core member has accepted the leaf. Without one it resolves after 5 s, and keeps trying. (With
-   * `requireJoin: true` it rejects with ERR_JOIN_FAILED instead.) Rejects with ERR_CONFIG_INVALID, ERR_RESOLVE_FAILED,
-   * ERR_NAME_CONFLICT, ERR_BIND_FAILED or ERR_ABORTED.
+   * Resolves when a core member has accepted the leaf. If none accepts it, start() resolves after 5 s anyway, and the
+   * leaf keeps trying. (With `requireJoin: true` it rejects with ERR_JOIN_FAILED instead.) Rejects with
+   * ERR_CONFIG_INVALID, ERR_RESOLVE_FAILED, ERR_NAME_CONFLICT, ERR_BIND_FAILED or ERR_ABORTED.
    */
   static async start(options: LeafOptions<Seeds>): Promise<Leaf> {
     const settings = leafSettings(options);
@@ -166,7 +166,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     );
   }
 
-  /** The core members to which the leaf is attached, `ip:port`: two, or fewer while it looks for others. */
+  /**
+   * The core members to which the leaf is attached, `ip:port` each. There are normally two, and fewer while the leaf
+   * looks for a replacement.
+   */
   get cores(): readonly string[] {
     return this.#engine.cores.map(formatAddress);
   }
@@ -201,8 +204,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   /**
-   * Sends up to 64 KiB to a member or to another leaf, by its name, as a 'message' event. Resolves when it is
-   * there. Rejects with ERR_MEMBER_UNKNOWN when nobody has this name. After ERR_TIMEOUT it may have arrived.
+   * Sends up to 64 KiB to a member or to another leaf, by its name, as a 'message' event. Resolves when the message has
+   * arrived. Rejects with ERR_MEMBER_UNKNOWN when nobody has this name. After ERR_TIMEOUT, the message may still have
+   * arrived.
    */
   async send(to: string, data: Uint8Array | string): Promise<void> {
     const name = targetArgument('to', to);

@@ -84,7 +84,7 @@ export class LeafRegistration implements AsyncDisposable {
     await this.close();
   }
 
-  /** @internal For the leaf: resolves when a core member offers the service. Rejects when one refuses it. */
+  /** @internal Used by the leaf. Resolves when a core member offers the service, and rejects when one refuses it. */
   async accepted(): Promise<void> {
     while (
       this.#problem === undefined &&
@@ -94,13 +94,13 @@ export class LeafRegistration implements AsyncDisposable {
     if (this.#problem !== undefined) throw this.#problem;
   }
 
-  /** @internal For the leaf: nobody has accepted the service in time. */
+  /** @internal Called by the leaf when no core member has accepted the service in time. */
   giveUp(): void {
     this.#problem ??= new HearsayError('ERR_TIMEOUT', `register: no core member has taken ${this.name} in time`);
     this.#wake();
   }
 
-  /** @internal For the leaf: these are its core members now. */
+  /** @internal Called by the leaf with the sessions of its current core members. */
   renew(cores: readonly number[]): void {
     for (const core of this.#cores.keys()) if (!cores.includes(core)) this.#cores.delete(core);
     for (const core of cores) {
@@ -135,7 +135,7 @@ export class LeafRegistration implements AsyncDisposable {
     this.#renewAll();
   }
 
-  /** Resolves when all core members have the latest version. */
+  /** Resolves when all core members have the latest version of the service. */
   async #untilSent(): Promise<void> {
     while ([...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent < this.#version))
       await this.#next();

@@ -19,7 +19,7 @@ export interface LeafOptions<S extends Seeds = readonly string[]> {
    * 7946. Prefixes such as `dns+`, and a function, work as in a member's `seeds`.
    */
   readonly seeds: S;
-  /** UDP port, so that other leaves can have this one as a seed. Default 0: any free one. */
+  /** The leaf's UDP port. Set it if other leaves are to use this one as a seed. Default 0: any free one. */
   readonly port?: number | undefined;
   /** Name of this leaf, unique in the cluster. Others send to this name. Default: `leaf-` and random letters. */
   readonly name?: string | undefined;
@@ -29,7 +29,7 @@ export interface LeafOptions<S extends Seeds = readonly string[]> {
   readonly label?: string | undefined;
   /** True: reject with ERR_JOIN_FAILED when no core member answers at the start. Default false. */
   readonly requireJoin?: boolean | undefined;
-  /** Stops the leaf when it aborts. During start(), this rejects with ERR_ABORTED. */
+  /** When this signal aborts, the leaf stops. If start() is still running, it rejects with ERR_ABORTED. */
   readonly signal?: AbortSignal | undefined;
   /** True: do not keep the process alive. Default false. */
   readonly unref?: boolean | undefined;

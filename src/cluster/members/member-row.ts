@@ -23,7 +23,8 @@ export function bytesOfCopies(words: Int32Array): Buffer {
 }
 
 /**
- * A member at one moment: a view of a ROW_COPY, which decodes only what is read.
+ * A member at one moment: a view of a copy of its table row (layout ROW_COPY). It decodes a field only when that field
+ * is read.
  *
  * The fields use `declare`, so that no field initializers are emitted. During a join this code is not optimised yet,
  * and the initializers would take as long as the assignments.
@@ -99,7 +100,7 @@ export class MemberRow implements MemberInfo {
     return { ip, port: bytes.readUInt16BE(profileAt + PROFILE.port) };
   }
 
-  /** Returns a new copy of the metadata each time, because keeping it would double the memory of a row. */
+  /** Returns a new copy of the metadata each time, because caching the copy would double the memory of a row. */
   get meta(): Uint8Array {
     const { bytes, profileAt } = this;
     const end = metaEnd(bytes, profileAt, this.words[this.at + ROW_COPY.profileBytes] as number);

@@ -9,8 +9,9 @@ const ARRAY_WORDS = 128;
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
- * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row retains
- * the whole array that it arrived in, so from time to time all rows are compacted into a new array.
+ * Caches the latest MemberRow of each slot of the member table. Events and reads of the table share this cache, so each
+ * row is created only once. A row keeps the whole array in which it arrived alive, so from time to time all rows are
+ * compacted into a new array.
  */
 export class RowCache {
   readonly rows: (MemberRow | undefined)[] = [];
@@ -50,7 +51,7 @@ export class RowCache {
     const { rows } = this;
     for (let at = 0; at < words.length; at = nextCopy(words, at)) {
       const slot = words[at + ROW_COPY.slot] as number;
-      // V8 turns an array into a slow dictionary when an index is far beyond its end.
+      // Grow the array first, because V8 turns an array into a slow dictionary when it is written far beyond its end.
       if (slot >= rows.length) rows.length = 2 * slot + 1;
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);

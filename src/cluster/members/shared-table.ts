@@ -15,8 +15,8 @@ import { arenasOf, type SharedArenas } from './shared-arenas.ts';
  */
 const ATTEMPTS_MAX = 100_000;
 /**
- * A reader discards the rows that it has read if the engine changed the table meanwhile. After discarding this many
- * rows, which takes about 5 ms, it also falls back to its previous snapshot.
+ * A reader discards the rows that it has read if the engine changed the table meanwhile. It then tries again. Once it
+ * has discarded this many rows, which takes about 5 ms, it gives up and returns its previous snapshot.
  */
 const WASTED_ROWS_MAX = 300_000;
 /** How often a reader without a previous snapshot waits for the engine's thread, and how long each time. */
@@ -28,11 +28,11 @@ const SEQ = HEADER.seq / 4;
  * Reads the member table of an engine, which may run on another thread. It sends no messages and does not
  * wait for that thread.
  *
- * The engine makes the table's sequence word odd before it changes anything (names and profiles too), and
- * even afterwards. The reader copies the rows that differ from those it has. It reads the word before and
- * after, and starts again if the word has changed. Reading an idle cluster costs two loads. When the engine
- * moves to a larger table, the old one stays as it was, so a reader that does not have the new one yet gets
- * old data.
+ * The engine sets the table's sequence word to an odd value before it changes anything (names and profiles too), and to
+ * an even value when it is done. The reader copies only the rows that differ from its cached ones. It reads the
+ * sequence word before and after copying, and starts again if the word has changed. Reading an idle cluster costs two
+ * loads. When the engine moves to a larger table, the old one stays as it was, so a reader that does not have the new
+ * one yet gets old data.
  */
 export class SharedTableReader {
   #arenas!: SharedArenas;
@@ -69,12 +69,16 @@ export class SharedTableReader {
     return Atomics.load(this.#copier.table, HEADER.arenaEpoch / 4) >>> 0 !== this.#arenas.home;
   }
 
-  /** All rows in the order of the probe list, with dead and left members. The same array until a change. */
+  /**
+   * All rows in the order of the probe list, with dead and left members. Returns the same array until something
+   * changes.
+   */
   read(): readonly MemberInfo[] {
     this.#follow();
     const { table } = this.#copier;
     for (let pauses = 0; !this.#update() && this.#members.length === 0 && pauses < PAUSES_MAX; pauses++) {
-      // The operating system has preempted the engine's thread during a write, and there is no older snapshot.
+      // Wait for the engine's thread. The operating system has preempted it during a write, and we have no older
+      // snapshot to return.
       Atomics.wait(table, SEQ, Atomics.load(table, SEQ), PAUSE_MS);
     }
     return this.#members;

@@ -10,8 +10,8 @@ import type { RuntimeSettings } from '../options.ts';
 const ofThread = new Map<string, Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles'>>();
 
 /**
- * Initial capacity of a shared table, in members: about 200 KiB. Readers must be notified whenever it grows, so most
- * clusters should never outgrow it.
+ * Initial capacity of a shared table, in members: about 200 KiB. It is chosen so that most clusters never outgrow it,
+ * because readers on other threads must be notified whenever the table grows.
  */
 const SHARED_MEMBERS = 1024;
 /**

@@ -127,7 +127,7 @@ export class CommandRunner {
    */
   async isConflictReal({ member, other }: ConflictEvent): Promise<boolean> {
     const { clock, engine } = this.#driver;
-    // The engine reports a conflict about its own name only after the other process has answered.
+    // A conflict about our own name needs no check. The engine reports one only after the other process has answered.
     if (member.name === engine.config.name) return true;
     if (this.#conflictChecks >= CONFLICT_CHECKS_MAX) return false;
     this.#conflictChecks++;
@@ -140,7 +140,7 @@ export class CommandRunner {
     return !answers.includes(false);
   }
 
-  /** Joins through each address, a few at a time. Each answers with everything that it knows. */
+  /** Joins through each address, a few at a time. The node at each address answers with its whole member list. */
   async joinAddresses(addresses: readonly Address[]): Promise<Omit<JoinOutcome, 'onlySelf'>> {
     const left = addresses.entries();
     const outcomes: Outcome[] = [];

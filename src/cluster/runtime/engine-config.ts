@@ -11,8 +11,8 @@ import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { threadCpuUs } from './thread-time.ts';
 
 /**
- * The wall time in microseconds. The system reports whole milliseconds. The rest comes from the monotonic
- * clock and need not be exact.
+ * The wall time in microseconds. Date.now() gives only whole milliseconds. The fraction of a millisecond comes from the
+ * monotonic clock and need not be exact.
  */
 function wallUs(): number {
   return Date.now() * 1000 + ((performance.now() * 1000) % 1000);

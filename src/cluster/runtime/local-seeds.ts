@@ -20,7 +20,7 @@ export async function knowsOtherMachines(settings: RuntimeSettings): Promise<boo
       const members = await readMemberList(endpoint, address, settings, ANSWER_MS);
       return members.some((member) => !isLoopback(member.address.ip));
     } catch {
-      // Nobody listens there. If it is a seed, the join will report it.
+      // Nobody answers at this address. If the address is a seed, the join will report that later.
       return false;
     }
   };

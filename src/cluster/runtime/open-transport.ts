@@ -70,7 +70,10 @@ async function netTransport(settings: RuntimeSettings, bind: HostPort): Promise<
   return transport;
 }
 
-/** Windows returns EACCES for ports that it reserves for itself. */
+/**
+ * True when a bind has failed because the port is not available. That includes EACCES, which Windows returns for ports
+ * that it reserves for itself.
+ */
 function isPortTaken(error: unknown): boolean {
   const { code } = ((error as Error).cause ?? {}) as { code?: string };
   return code === 'EADDRINUSE' || code === 'EACCES';

@@ -68,7 +68,8 @@ export class OperatorWarnings {
   readonly #rejected: (Address | undefined)[] = [];
   readonly #reported = new Map<WarningCode, { message: string; pauseMs: number; quietUntilMs: number }>();
   /**
-   * Warnings that wait until start() has resolved. If it rejects, its error contains the same information.
+   * Warnings that wait until start() has resolved. If start() rejects, they are not needed, because its error contains
+   * the same information.
    */
   #held: (() => void)[] | undefined = [];
   /** Address of another living process with our name. */
@@ -144,7 +145,10 @@ export class OperatorWarnings {
     return true;
   }
 
-  /** False when a conflict about this name was reported a moment ago, or too many others were. */
+  /**
+   * Returns false when a conflict about this name was reported recently, or when too many conflicts about other names
+   * were reported recently.
+   */
   wouldReport(name: string): boolean {
     const nowMs = performance.now();
     for (const [known, reportedMs] of this.#conflicts) {
@@ -304,7 +308,7 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_OPEN', { member: formatAddress(member) }, message);
   }
 
-  /** Returns false when it is too early to repeat a changed warning. */
+  /** Gives a warning. Returns false when the warning's text has changed, but it is still too early to give it again. */
   #warn(code: WarningCode, fields: object, message: string): boolean {
     const nowMs = performance.now();
     const last = this.#reported.get(code);

@@ -4,7 +4,10 @@ import { DEFAULT_PORT } from '../input/resolve.ts';
 import type { SeedLookup } from '../seeds/lookup.ts';
 import { expandSeeds, resolveSeed } from './seeds.ts';
 
-/** How long the start waits for the names of seeds before it chooses its address without them, ms. */
+/**
+ * How long start() waits for the host names of the seeds to resolve, ms. After that, it chooses the node's address
+ * without those seeds.
+ */
 const RESOLVE_MS = 3000;
 
 /** Maximum number of addresses that are tried per seed source. Each try opens a socket. */

@@ -50,7 +50,7 @@ import { joinFailed } from './targets.ts';
 const JOIN_RETRY_MS = 250;
 
 /**
- * The largest `stallAfterMs` with which links are handed to the program's thread, ms. A blocked program writes no
+ * Links are handed to the program's thread only if `stallAfterMs` is at most this, ms. A blocked program writes no
  * keepalives on its links, and a peer tolerates the silence only after this node has announced the stall. With a larger
  * `stallAfterMs`, the peer could time out before that announcement, so the links stay on the engine's thread.
  */
@@ -137,7 +137,8 @@ export class NodeRuntime {
     }
     const layers = await loadLayers(this.#settings.layers);
     const given = await withAdvertisedIp(this.#settings);
-    // From here on packets arrive. So do not await anything before the engine exists.
+    // Packets can arrive as soon as the transport is open, and they need the engine. So do not await anything between
+    // this call and the creation of the engine.
     const { transport, packets, bound, routed } = await openTransport(given, this.#hooks, handlers);
     this.#transport = transport;
     this.#isBound = true;
@@ -296,8 +297,8 @@ export class NodeRuntime {
   }
 
   /**
-   * Returns the socket's heartbeat offload, if any. With the program's own transport, the driver polls a heartbeat
-   * table instead.
+   * Returns the HeartbeatOffload through which the socket handles heartbeats without the engine, if there is one. With
+   * the program's own transport, the driver polls a heartbeat table instead.
    */
   #keepHeartbeats(config: EngineConfig): HeartbeatOffload | undefined {
     if (this.#hooks.transport) return undefined;
@@ -429,8 +430,8 @@ export class NodeRuntime {
     if (this.#events.length === 0) return;
     const events = this.#events;
     this.#events = [];
-    // Do this after the engine's work: inline, the program's listeners run here, and one that throws must not keep the
-    // engine's timer from being set.
+    // Push the events only after the engine's work. With `thread: 'inline'`, this call runs the program's listeners,
+    // and a listener that throws must not keep the engine's timer from being set.
     this.#outbox.push(events);
     this.#operatorWarnings.noteDropped(this.#outbox.stats.messagesDropped);
   }
@@ -460,8 +461,8 @@ export class NodeRuntime {
     const outcome = isWaiting && (await this.#joinUntil(untilMs, seeds, commands)) ? { ...first, joined: 1 } : first;
     const { joined, problems, onlySelf } = outcome;
     const { nameConflict } = this.#operatorWarnings;
-    // A conflict over the default name (the host name) throws too. Cluster.start() catches the error and tries again
-    // with a longer name.
+    // A conflict over the default name (the host name) throws even without `requireJoin`. Cluster.start() catches the
+    // error and tries again with a longer name.
     if (nameConflict && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
       throw new HearsayError(
         'ERR_NAME_CONFLICT',

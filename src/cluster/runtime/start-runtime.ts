@@ -34,7 +34,10 @@ export async function startRuntime(
   }
 }
 
-/** Calls `start` a second time, with the address in the name, when another node has the name of this host. */
+/**
+ * Calls `start`. If this node is named after its host and another node has that name already, it calls `start` again
+ * with the address added to the name.
+ */
 export async function withFreeName<T>(
   resolved: ResolvedOptions,
   start: (resolved: ResolvedOptions) => Promise<T>,

@@ -3,7 +3,7 @@ import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { parseAddress } from '../../util/parse-address.ts';
 
-/** Parses an address that was given instead of a member's name; undefined when it is none. */
+/** Parses an address that was given instead of a member's name; returns undefined when the text is not an address. */
 export function targetAddress(text: string): Address | undefined {
   try {
     return parseAddress(text);

@@ -95,7 +95,7 @@ export class WorkerBridge implements Bridge {
     const runs = new SharedArrayBuffer(SHARED_RUNS_BYTES);
     const rows = new RowCache();
     const answers = new Int32Array(stallWatch);
-    // A layer in TypeScript may depend on a loader in NODE_OPTIONS.
+    // The worker needs the loader from NODE_OPTIONS only if a layer is not plain JavaScript, such as one in TypeScript.
     const needsLoader = settings.layers.some(({ module }) => !/\.[cm]?js$/.test(module));
     const worker = new Worker(engineFile(settings.workerFile), {
       workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts, runs } satisfies WorkerInput,

@@ -5,7 +5,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'k8s=': 'k8s=default/gossip',
 };
 
-/** Stands for the program's function in a list of seeds, and in messages. */
+/** The placeholder for the program's seed function, in a list of seeds and in error messages. */
 export const SEED_FUNCTION = 'seeds()';
 
 /** The parts of a seed such as `k8s=web`; undefined without a prefix. Throws when nothing follows the prefix. */

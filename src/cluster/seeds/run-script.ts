@@ -6,7 +6,7 @@ const LINGER_MS = 200;
 export interface ScriptOptions {
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string | Uint8Array;
-  /** The script and all that it started are killed after this time. */
+  /** After this time, the script and all processes that it has started are killed, ms. */
   readonly timeoutMs: number;
   /** Bytes that are kept of each output: the last ones. */
   readonly outputBytes?: number;

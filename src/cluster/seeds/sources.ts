@@ -13,7 +13,10 @@ import { resolveSrv } from './srv.ts';
 export interface Source {
   /** The source as the program wrote it. */
   readonly text: string;
-  /** An address has no port when the source names none. It is then tried like a seed without a port. */
+  /**
+   * Returns the current addresses. If the source gives no port for one, that address has none, and is tried like a seed
+   * without a port.
+   */
   find(signal?: AbortSignal): Promise<string[]>;
 }
 

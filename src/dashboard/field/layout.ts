@@ -142,8 +142,8 @@ function isNamed({ zone, service }: Group): boolean {
 }
 
 /**
- * The widths of the gutters for names. Names are not measured: 8 pixels per letter are enough for most, and longer ones
- * are clipped.
+ * The widths of the gutters for names. The text is not measured. Instead, each letter is assumed to take 8 pixels,
+ * which is enough for most names; wider names are clipped.
  */
 function guttersOf(groups: readonly Group[], hasRows: boolean): readonly [number, number] {
   const longest = (names: readonly string[]): number => Math.max(0, ...names.map(({ length }) => length));

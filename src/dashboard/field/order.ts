@@ -17,7 +17,7 @@ export interface Order {
   readonly groups: readonly Group[];
   /** The member count at the last full sort. Members that came later are appended to their groups. */
   readonly ordered: number;
-  /** Members that were known when this order was made or extended. */
+  /** The number of members that were known when this order was built or last extended. */
   readonly known: number;
 }
 

@@ -19,7 +19,7 @@ export interface Sink {
   snapshot(snapshot: Snapshot): void;
   /** Called for each change, in the order of their numbers and without gaps. */
   change(change: Change): void;
-  /** The agent could not be reached, or did not give a snapshot. It is tried again. */
+  /** Called when the agent could not be reached, or did not give a snapshot. The Follower then tries again. */
   failed(reason: string): void;
 }
 

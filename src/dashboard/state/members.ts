@@ -10,8 +10,8 @@ export interface Counts {
 }
 
 /**
- * All members, stored as one array per field. A member's id is its index in these arrays. after() updates the arrays in
- * place, and returns a new Members object that shares them.
+ * All members, stored as one array per field. A member's id is its index in these arrays. The method after() updates
+ * the arrays in place, and returns a new Members object that shares them.
  */
 export class Members {
   readonly names: string[] = [];

@@ -7,8 +7,8 @@ import { type LinkWorld, PeerLinks } from './peer-links.ts';
 export const ENGINE_LINK_IDLE_MS = 10_000;
 
 /**
- * Runs the links of one kind, and the calls on them, entirely on the engine's thread. So they never wait for the
- * program's thread.
+ * Runs the links of one kind (see LINK), and the calls on them, entirely on the engine's thread. So these calls never
+ * wait for the program's thread.
  */
 export class EngineCalls {
   readonly links: PeerLinks;

@@ -22,8 +22,9 @@ interface Contact {
 }
 
 /**
- * Renews the leases for all shard sets of this host. A probe is an empty record, which the other engine confirms unless
- * it has declared this member dead. Probes have links of their own, so that they never queue behind data.
+ * Renews the leases for all shard sets of this host, by probing other members. A probe is an empty record, which the
+ * other engine confirms unless it has declared this member dead. Probes have links of their own, so that they never
+ * queue behind data.
  */
 export class LeaseProbes {
   readonly #world: LinkWorld;

@@ -52,8 +52,8 @@ export interface PeerLinkPort {
         /** Hands the link over to another thread. Returns true when that thread runs the link from now on. */
         handOver(session: LinkSession): boolean;
         /**
-         * True while the other side's program is blocked. If its thread runs the link, no keepalives arrive during that
-         * time.
+         * True while the other side's program is blocked. If the link runs on that program's thread, no keepalives
+         * arrive during that time.
          */
         isStalled(): boolean;
       };
@@ -78,7 +78,7 @@ export class PeerLink {
   readonly #connection: LinkStream;
   readonly #port: PeerLinkPort;
   readonly #nonce: Uint8Array;
-  /** The session so far, while a request link is in its handshake. */
+  /** The parts of the LinkSession that are known so far. It is set only while a request link is in its handshake. */
   #session: Omit<LinkSession, 'unread'> | undefined;
   /** The nonce of the side that accepted the link, as far as its bytes have arrived. */
   #greeting: Uint8Array = NO_BYTES;
@@ -86,7 +86,7 @@ export class PeerLink {
   #reader: RecordReader | undefined;
   #isOpen = false;
   #isClosed = false;
-  /** Received bytes that the application's thread has not taken. */
+  /** Received bytes that the application's thread has not consumed yet. */
   #untakenBytes = 0;
   #unsentBytes = 0;
   /**

@@ -32,7 +32,8 @@ export interface LinkOwner {
 export type LinkWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'connect' | 'onLinkFault'>;
 
 /**
- * Manages the links of one owner on the engine's thread. The instance for LINK.program also manages the request links.
+ * Manages the links of one LinkOwner on the engine's thread. There is one instance for each kind of link (see LINK),
+ * except that request links (LINK.requests) belong to the instance for LINK.program.
  */
 export class PeerLinks {
   readonly #engine: GossipEngine;

@@ -2,7 +2,7 @@ import { HearsayError } from '../../util/errors.ts';
 import type { Arena } from '../contract.ts';
 import { ARENA_MAGIC, HEADER, HEADER_BYTES, LAYOUT_VERSION } from '../layout.ts';
 
-/** Allocates a zeroed arena. It must be shared when other threads than the owner read it. */
+/** Allocates a zeroed arena. Set `shared` if any thread other than the owner will read it. */
 export function allocateArena(byteLength: number, shared: boolean): Arena {
   return shared ? new SharedArrayBuffer(byteLength) : new ArrayBuffer(byteLength);
 }

@@ -110,9 +110,10 @@ function blockBytes(length: number): number {
 }
 
 /**
- * Makes a larger arena with the same strings under the same ids. The heap is packed, without free blocks. Otherwise a
- * member could fill memory by growing its metadata step by step, which leaves free blocks of sizes that are not needed
- * again. The hash chains are rebuilt in ascending id order, so the newest id comes first, as in a new interner.
+ * Makes a larger arena with the same strings under the same ids. The new heap is compacted, so it has no free blocks.
+ * Without compaction, a member could fill memory by growing its metadata step by step, which leaves free blocks of
+ * sizes that are not needed again. The hash chains are rebuilt in ascending id order, so the newest id comes first, as
+ * in a new interner.
  */
 export function grownInternerArena(old: Arena, options: GrownInternerArenaOptions): Arena {
   const from = internerSections(old);
@@ -148,7 +149,8 @@ export function grownInternerArena(old: Arena, options: GrownInternerArenaOption
   u8.set(oldU8.subarray(from.entriesOffset, from.heapOffset), to.entriesOffset);
 
   const idTop = u32[INTERNER.idTop / 4] as number;
-  // Without free blocks, all strings can be moved in one copy: 3 ms instead of 15 for 65,536 strings.
+  // If the old heap has no free blocks, move all strings in one copy. For 65,536 strings, that takes 3 ms instead of
+  // 15.
   const oldTop = oldU32[INTERNER.heapTop / 4] as number;
   const hasHoles = internerUsedBytes(old) !== oldTop;
   if (!hasHoles) u8.set(oldU8.subarray(from.heapOffset, from.heapOffset + oldTop), to.heapOffset);

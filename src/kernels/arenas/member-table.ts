@@ -17,7 +17,7 @@ export interface MemberTableArenaOptions {
   readonly pickCapacity?: number;
   /** Determines the order of probing and every random choice. */
   readonly rngSeed: number;
-  /** Replaces port 0 in received messages (protocol §7.6). Default 0. */
+  /** The port that replaces port 0 in received messages (protocol §7.6). Default 0. */
   readonly defaultPort?: number;
   /**
    * After this time another address may take the name of a dead member, ms. Default 0 = never (protocol
@@ -145,7 +145,8 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
   u32[TABLE.outCapacity / 4] = outCapacity;
   u32[TABLE.pickCapacity / 4] = pickCapacity;
   target.set(source.subarray(from.outOffset, from.picksOffset), to.outOffset);
-  // Rows that were never used are not touched, so they need no memory.
+  // Copy only the rows that have been used. The rest of the new section stays untouched, so the system need not provide
+  // memory for it.
   const rowsEnd = from.rowsOffset + (u32[TABLE.rowTop / 4] as number) * ROW.stride;
   target.set(source.subarray(from.rowsOffset, rowsEnd), to.rowsOffset);
   target.set(source.subarray(from.orderOffset, from.orderOffset + from.capacity * 4), to.orderOffset);

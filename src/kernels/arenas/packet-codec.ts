@@ -128,7 +128,8 @@ export function grownPacketCodecArena(arena: Arena, wanted: Partial<PacketCodecO
   for (let i = 0; i < old.packetCapacity; i++) {
     const packet = now.packetsOffset + i * PACKET.stride;
     const offset = toWords[(packet + PACKET.offset) >>> 2] as number;
-    // Unused descriptors contain 0. The results of an earlier index() are no longer valid.
+    // Move the descriptor's offset to the new inbox, unless it is 0, which marks an unused descriptor. Then clear the
+    // results of an earlier index(), which are no longer valid.
     if (offset !== 0) toWords[(packet + PACKET.offset) >>> 2] = offset - old.inboxOffset + now.inboxOffset;
     toWords[(packet + PACKET.result) >>> 2] = 0;
     toWords[(packet + PACKET.firstRecord) >>> 2] = 0;

@@ -48,8 +48,8 @@ function preloadGroup(group: readonly EngineKernels[]): void {
 }
 
 /**
- * Copies the members of `source` to other tables. All tables must share its interners, and their own members
- * must be rows of `source`. Afterwards nobody has updates to pass on.
+ * Copies the members of `source` to other tables. All tables must share its interners, and their own members must be
+ * rows of `source`. Afterwards none of the engines has updates queued for gossip.
  */
 export function preloadMembersLike(source: EngineKernels, others: readonly EngineKernels[]): void {
   const { table: from, names, profiles } = source;

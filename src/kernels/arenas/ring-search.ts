@@ -1,5 +1,5 @@
-// Searches of the member table for ring neighbours and slice leaders. They are memory-bound, and C++ would not be
-// faster, so both backends use these loops.
+// Searches of the member table for ring neighbours and slice leaders. These searches are memory-bound, and C++ would
+// not be faster, so both backends use these loops.
 import { mixBits } from '../../util/hash.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
 import type { MemberTable } from '../contract.ts';

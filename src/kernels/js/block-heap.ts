@@ -60,8 +60,8 @@ export class BlockHeap {
         this.#u32[word] = 0;
         return offset;
       }
-      // The list points outside the heap: drop it, do not follow it. C++ must never trust an index from
-      // memory.
+      // The free list points outside the heap, so drop the list instead of following it. The C++ version must never
+      // trust an index that it reads from the arena, and this code has to behave the same.
       this.#u32[head] = 0;
     }
     if (top + size > this.#bytes) return -1;

@@ -6,9 +6,8 @@ const ENTRY_WORDS = QUEUE_ENTRY.stride >> 2;
 const KEY = QUEUE_ENTRY.key >> 2;
 
 /**
- * Finds the entry of a broadcast queue that has a given key: open addressing with linear probing, at most
- * half full. remove() shifts later entries back instead of leaving marks, so the table never has to be
- * rebuilt.
+ * Finds the entry of a broadcast queue that has a given key: open addressing with linear probing, at most half full.
+ * remove() shifts later entries back instead of leaving tombstones, so the table never has to be rebuilt.
  */
 export class BroadcastIndex {
   #u32!: Uint32Array;

@@ -133,7 +133,7 @@ export class BroadcastLane {
     const listed = u32[this.#listedWord] as number;
     const sorted = u32[this.#sortedWord] as number;
     if (sorted === listed && listed === this.count) return;
-    // Without removals since the last time, the sorted part is still complete.
+    // If no entry was removed since the last sort, the sorted part has no stale entries, and the loop is skipped.
     let kept = listed === this.count ? sorted : 0;
     for (let position = kept; position < sorted; position++) {
       const entry = order[position] as number;
@@ -175,8 +175,8 @@ export class BroadcastLane {
   }
 
   /**
-   * Chooses messages for a packet. Goes through the tiers of equal transmits (protocol §10.3), in each from
-   * the longest to the shortest, and adds every message that still fits.
+   * Chooses messages for a packet. A tier is a group of entries that were transmitted equally often (protocol §10.3).
+   * This goes through each tier from its longest to its shortest message, and adds every message that still fits.
    */
   choose(draft: PacketDraft, limit: number, partsMax: number): void {
     const u32 = this.#u32;
@@ -208,8 +208,8 @@ export class BroadcastLane {
 
   /**
    * Counts one transmission for the chosen entries and moves them towards the end of the order. Entries that reach the
-   * limit leave the lane and keep the state "taken". The old and the new positions are both sorted, because every
-   * transmit count rises by one. So one pass is enough, and the entries between them move in blocks.
+   * limit leave the lane and keep the state "taken". The chosen entries keep their relative order, because each of
+   * their counts rises by one. So one pass is enough, and the other entries are moved in blocks.
    */
   countTransmissions(transmitLimit: number): void {
     const taken = this.#takenCount;
@@ -243,7 +243,8 @@ export class BroadcastLane {
       u32[at + FACTS] = ((u32[at + FACTS] as number) & 0xffffff) | (STATE_QUEUED << STATE_SHIFT);
     }
 
-    // The new position of an entry is after its old one, so `write` never overtakes `read`.
+    // The list can be rearranged in place: each chosen entry moves to a later position, so `write` never overtakes
+    // `read`.
     let read = positions[0] as number;
     let write = read;
     let removal = 0;
@@ -311,7 +312,7 @@ export class BroadcastLane {
     return (this.#f64[(a + ID) >> 1] as number) > (this.#f64[(b + ID) >> 1] as number);
   }
 
-  /** Merges the `size` entries from `start` on into the sorted ones before them. */
+  /** Sorts the `size` entries from position `start` on, and merges them into the sorted entries before `start`. */
   #sortIn(start: number, size: number): void {
     const u32 = this.#u32;
     const order = this.#order;
@@ -374,7 +375,7 @@ export class BroadcastLane {
   }
 }
 
-/** Insertion sort: the list consists of two sorted runs, so little has to move. */
+/** Sorts the first `count` values by insertion sort. That is fast here, because they consist of two sorted runs. */
 function sortAscending(values: Uint32Array, count: number): void {
   for (let i = 1; i < count; i++) {
     const value = values[i] as number;

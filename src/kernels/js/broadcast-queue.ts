@@ -244,8 +244,9 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
   }
 
   /**
-   * Evicts entries until a message of `length` fits: the last of the user lane, else the last of the same
-   * lane. Returns false, and evicts nothing, when a user message cannot fit beside the membership lane.
+   * Evicts entries until a message of `length` fits. Each victim is the last entry of the user lane or, if that is
+   * empty, of the message's own lane. Returns false, and evicts nothing, when a user message cannot fit beside the
+   * membership lane.
    */
   #ensureCapacity(lane: number, length: number): boolean {
     const u32 = this.u32;
@@ -299,7 +300,8 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     u32[packet + 3] = 0;
     if (leadLength > 0 && (leadLength > capacity || leadOffset + leadLength > this.inBytes)) return 0;
 
-    // Type byte and count, and the lead message's own length field.
+    // The framing of a compound: its type byte and its count, plus the length field of the lead message if there is
+    // one.
     const framing = leadLength > 0 ? 2 + PART_OVERHEAD : 2;
     let limit = Math.min(u32[request + (QUEUE_REQUEST.limit >> 2)] as number, capacity - leadLength - framing);
     if (leadLength > 0xffff) limit = 0;

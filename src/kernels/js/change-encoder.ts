@@ -5,7 +5,7 @@ import type { JsInterner } from './interner.ts';
 import type { MemberRows } from './member-rows.ts';
 import { writeAccusation, writeAlive } from './node-state.ts';
 
-/** An upper bound of the bytes that the keys and numbers of a message need. */
+/** An upper bound of the bytes that a message needs for its msgpack keys and its numbers. */
 const UPDATE_FIXED_BYTES = 128;
 
 /** The implementation of JsMemberTable.encodeUpdate(). */

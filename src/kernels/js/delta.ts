@@ -57,7 +57,7 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
   #dictionaryCount = 0;
   #rows = 0;
   #textBytes = 0;
-  // The previous row, as offsets into the interners. -1 = none.
+  // The previous row's name and profile, as offsets into the interners. -1 means that there is none.
   #name = -1;
   #nameLength = 0;
   #profile = -1;
@@ -190,7 +190,10 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
     this.#textBytes += length;
   }
 
-  /** Writes a string: its number + 1 if it is in the dictionary; else 0, its length and its bytes. */
+  /**
+   * Writes a string. For a string that is in the dictionary, it writes the dictionary index + 1. For any other string,
+   * it writes 0, the length and the bytes.
+   */
   #putString(bytes: Uint8Array, at: number, length: number): void {
     const { u8, u32 } = this;
     const { bucketsOffset, dictionaryCapacity, dictionaryOffset } = this;
@@ -254,7 +257,7 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
     return length;
   }
 
-  /** Writes head and columns into `out`. Without a row there is no block. */
+  /** Writes the block's head and columns into `out`. If no row was encoded, it writes no block and the length is 0. */
   #finish(): void {
     const { u8, u32 } = this;
     const { outOffset } = this;

@@ -12,7 +12,7 @@ import { JsMemberTable } from './member-table.ts';
 const SUSPECT_LOW = 0x7f4a7c15;
 const SUSPECT_HIGH = 0x9e3779b9;
 const GOLDEN = 0x9e3779b1;
-/** Limit for the passes of peeling. Random sketches need less than 20. */
+/** Maximum number of passes over the cells when a sketch is decoded (peeled). Random sketches need fewer than 20. */
 const PASSES_MAX = 64;
 const TWO_32 = 0x100000000;
 /**

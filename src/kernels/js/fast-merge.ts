@@ -64,8 +64,8 @@ export function isCommonUpdate(
   const incarnation = codec.u32[(at + RECORD.number) >>> 2] as number;
   if (status === STATUS.suspect || claim === STATUS.suspect) return false;
   if (claim === STATUS.alive) {
-    // Leave two cases to the engine: another address may be a name conflict, and the same incarnation may be a dispute
-    // about metadata.
+    // Leave two cases to the engine. A different address may be a name conflict. An alive message at the known
+    // incarnation may be a dispute about the member's metadata.
     if (status === STATUS.alive && incarnation === known) return false;
     return isRecordAt(codec, at, 0, profiles, rows.word(row + ROW.profileId));
   }

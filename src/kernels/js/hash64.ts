@@ -61,8 +61,8 @@ function multiplyHigh(a: number, b: number): number {
 }
 
 /**
- * 1 when a sum of two u32 has wrapped. V8 calculates this without a branch, unlike `? 1 : 0`, whose outcome no CPU can
- * predict.
+ * Returns 1 when adding `added` has wrapped around to give the sum `low`, and else 0. V8 compiles the unary plus
+ * without a branch. `? 1 : 0` would be a branch whose outcome no CPU can predict.
  */
 function carry(low: number, added: number): number {
   return +(low >>> 0 < added >>> 0);
@@ -109,7 +109,7 @@ export class Hash64 {
     let l3 = (key[2] as number) ^ 0x79746573;
     let h3 = (key[3] as number) ^ 0x74656462;
     const words = length >>> 3;
-    // The last word contains the remaining bytes and the length. Then comes the final step.
+    // Iteration `words` hashes the remaining bytes together with the length. Iteration `words + 1` is the finalization.
     for (let i = 0; i <= words + 1; i++) {
       let low = 0;
       let high = 0;
@@ -292,8 +292,8 @@ export class Hash64 {
   }
 
   /**
-   * Adds one stripe of 64 bytes: to lane i ^ 1 the value, to lane i the product of the halves of the keyed
-   * value.
+   * Accumulates one stripe of 64 bytes, as eight 64-bit values. Value i is added to lane i ^ 1. It is also XORed with
+   * the secret, and the product of the two halves of that result is added to lane i.
    */
   #stripe(bytes: Uint8Array, at: number, from: number): void {
     const sums = this.#sums;

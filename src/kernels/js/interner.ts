@@ -116,7 +116,7 @@ export class JsInterner implements Interner {
     return this.lookupAt(bytes, 0, bytes.length);
   }
 
-  /** intern() of a part of `bytes`, without the need to make a view. */
+  /** Like intern(), for a range of `bytes`. It saves the caller from creating a subarray. */
   internAt(bytes: Uint8Array, at: number, length: number): number {
     if (length > BLOCK_BYTES_MAX) return 0;
     const u32 = this.#u32;

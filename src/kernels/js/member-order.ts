@@ -100,8 +100,9 @@ export class MemberOrder {
   }
 
   /**
-   * The first position in [first, end), wrapping around the list, whose `heard` flag equals `flag`; else `end`. The
-   * loop may skip a hundred thousand members, so it makes no calls and is cheap for V8 to optimise.
+   * Returns the first position in [first, end) whose member's `heard` flag equals `flag`, or `end` if there is none.
+   * Positions wrap around the probe list. The loop may skip a hundred thousand members, so it makes no calls and is
+   * cheap for V8 to optimise.
    */
   #nextWithHeard(flag: number, first: number, end: number): number {
     const { live, sections, u32, u8 } = this.#rows;

@@ -44,7 +44,10 @@ export class MemberRows {
     this.#slotOf = this.sections.slotOfOffset >>> 2;
   }
 
-  /** Makes the sequence lock odd. Returns false when it was odd already; then the outer caller has to end the write. */
+  /**
+   * Begins a write by making the sequence lock's counter odd. Returns false when an outer caller has begun a write
+   * already, in which case that caller also ends it.
+   */
   begin(): boolean {
     if ((Atomics.load(this.u32, SEQ) & 1) !== 0) return false;
     Atomics.add(this.u32, SEQ, 1);
@@ -196,7 +199,7 @@ export class MemberRows {
     return this.word(TABLE.outCount) >= this.sections.outCapacity;
   }
 
-  /** Adds a change to the list, with the present content of the row. */
+  /** Appends an entry to the list of changes. The entry includes the present content of the row. */
   listChange(kind: number, slot: number, prevStatus: number, incarnation: number, record: number, flags: number): void {
     const at = this.at(slot);
     const { u8, u32 } = this;

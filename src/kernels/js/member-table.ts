@@ -223,7 +223,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const nameOffset = codec.u32[(at + RECORD.nameOffset) >>> 2] as number;
     const nameLength = codec.u32[(at + RECORD.nameLength) >>> 2] as number;
     if (nameLength === 0 || nameLength > NAME_BYTES_MAX || nameOffset + nameLength > u8.length) return NEED.none;
-    // A record has at most one effect, so space for one change is enough.
+    // A record causes at most one change, so one free entry in the list of changes is enough.
     if (rows.isOutFull()) return NEED.out;
     const nameId = this.names.lookupAt(u8, nameOffset, nameLength);
     const slot = rows.slotOf(nameId);
@@ -541,9 +541,10 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // A change of only the pause level is not gossiped: under overload all members announce pauses, and only their ring
-    // neighbours need the level, which they get from heartbeats. The exception is a member without the fast profile. It
-    // never announces a level, so the level must be forged, and we gossip it so that the member can refute it.
+    // A change of only the pause level (how long the member's process occasionally pauses) is not gossiped. Under
+    // overload all members announce pauses, and only their ring neighbours need the level, which they get from
+    // heartbeats. The exception is a member without the fast profile. Such a member never announces a level, so the
+    // level must be forged. We gossip it, so that the member learns of it and can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);
@@ -577,7 +578,7 @@ function statusOf(kind: number, status: number): number {
     case MESSAGE.dead:
       return STATUS.dead;
     case MESSAGE.pushPull:
-      // If another node says "dead", we only suspect the member, so that it gets a chance to refute (§7.6).
+      // If a push/pull state lists the member as dead, we only suspect it, so that it gets a chance to refute (§7.6).
       return status === STATUS.dead ? STATUS.suspect : status <= STATUS.left ? status : -1;
     default:
       return -1;

@@ -19,7 +19,10 @@ const KEY_PORT = rawKey('Port');
 const KEY_STATE = rawKey('State');
 const KEY_VSN = rawKey('Vsn');
 const VSN_BYTES = 6;
-/** Map header, seven keys, state (1 byte) and versions with their header. */
+/**
+ * The fixed part of a node state's size: the map header, seven keys, the state (1 byte), and the versions with their
+ * header.
+ */
 const FIXED_BYTES =
   1 +
   [KEY_ADDR, KEY_INCARNATION, KEY_META, KEY_NAME, KEY_PORT, KEY_STATE, KEY_VSN].reduce(

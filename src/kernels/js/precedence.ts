@@ -47,7 +47,7 @@ export const UPDATE_FLAG = {
  * LEAP_MAX ahead, so that node must receive the refutation twice.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
-  // Math.min() would return a double, which makes the following code slower.
+  // Do not use Math.min() here. It would return a double, which makes the code that uses the result slower.
   return newIncarnation - knownIncarnation > LEAP_MAX ? knownIncarnation + LEAP_MAX : newIncarnation;
 }
 
@@ -62,7 +62,7 @@ export function isStaleUpdate(knownIncarnation: number, newIncarnation: number):
 /**
  * Decides what to do with an update that reports a member as (newStatus, newIncarnation), when we know it as
  * (knownStatus, knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Dead and left arrive as the same type of
- * message, and its sender determines which status it means.
+ * message: it means left if the member itself has sent it, and otherwise dead.
  */
 export function supersedes(
   knownStatus: number,
@@ -110,8 +110,8 @@ export function supersedes(
 }
 
 /**
- * The incarnation with which we answer an accusation (§9.5): one above ours and above the accusation. At the
- * largest u32 it stays there. If it started again at 0, everybody would ignore it as old.
+ * The incarnation with which we answer an accusation (§9.5): one above the higher of our own incarnation and the
+ * accusation's. It saturates at the largest u32. If it wrapped around to 0, all members would ignore it as outdated.
  */
 export function refutingIncarnation(ownIncarnation: number, accusedIncarnation: number): number {
   return Math.min(0xffffffff, Math.max(accusedIncarnation, ownIncarnation) + 1);

@@ -118,7 +118,10 @@ export class ProfileDraft {
     return this.#profiles.internAt(this.#bytes, 0, this.#length);
   }
 
-  /** Compares bytes: the 4-byte and the 16-byte form of the same address differ (§9.1). */
+  /**
+   * True when the draft has the same address as the profile. It compares bytes, so the 4-byte and the 16-byte form of
+   * one IP count as different (§9.1).
+   */
   isSameAddress(profileId: number): boolean {
     const known = this.#profiles.offsetOf(profileId);
     const length = 3 + (this.#bytes[PROFILE.ipLength] as number);

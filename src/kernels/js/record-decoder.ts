@@ -123,7 +123,7 @@ export class RecordDecoder {
   scratchTop = 0;
   /** Where the last body ended. */
   pos = 0;
-  /** After a compress body: the algorithm, and where the compressed bytes are. */
+  /** Set when the body of a compress message was read: its algorithm, and the position of its compressed bytes. */
   algo = 0;
   bufOffset = 0;
   bufLength = 0;
@@ -176,7 +176,7 @@ export class RecordDecoder {
   private readKey(): number {
     const { reader } = this;
     const at = reader.pos;
-    // Keys are short and usually raw strings. The reader handles all other forms.
+    // Fast path for a key that is a short raw string, as most are. The generic reader handles all other forms.
     const head = at < reader.end ? (this.u8[at] as number) : 0;
     const next = at + 1 + (head & 31);
     if ((head & 0xe0) === 0xa0 && next <= reader.end) {

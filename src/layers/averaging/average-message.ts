@@ -22,7 +22,9 @@ export interface Average {
   readonly value: number;
 }
 
-/** The kinds of message. `refusal` means that the receiver of the push already takes part in other averagings. */
+/**
+ * The kinds of message. A member answers a push with `refusal` when it already takes part in too many other averagings.
+ */
 export const AVERAGE_KIND = { push: 0, answer: 1, refusal: 2 } as const;
 /** After 60 cycles all members agree to the last digit, however many there are. */
 export const CYCLES_MAX = 60;

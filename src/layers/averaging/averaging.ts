@@ -25,7 +25,7 @@ interface Averaging {
   readonly id: Uint8Array;
   value: number;
   cycles: number;
-  /** Gets the result when this node has started the averaging; undefined when another member has. */
+  /** The callback for the result, if this node has started the averaging. It is undefined if another member has. */
   readonly answer: ((result: number | Error) => void) | undefined;
 }
 
@@ -44,11 +44,10 @@ export const averaging: LayerKind<undefined> = {
 };
 
 /**
- * Push-pull averaging estimates the size of the cluster without counting (Jelasity, Montresor, Babaoglu 2005,
- * COUNT). The member that asks starts with the value 1, all others with 0. In each cycle (a gossip interval)
- * every member chooses a random other one, and both continue with the mean of their values. So the sum stays
- * 1, and the variance falls to 1/(2 sqrt e) = 0.303 of its value. In the end all members have the value 1 /
- * size.
+ * Push-pull averaging estimates the size of the cluster without counting (Jelasity, Montresor, Babaoglu 2005, COUNT).
+ * The member that asks starts with the value 1, all others with 0. In each cycle (a gossip interval) every member
+ * chooses a random other one, and both continue with the mean of their values. So the sum stays 1, and each cycle
+ * multiplies the variance by 1/(2 sqrt e) = 0.303. In the end all members have the value 1 / size.
  *
  * Exchanges may overlap without changing the sum. The answer to a push holds the amount by which the receiver's value
  * rose, and the sender subtracts that amount from whatever value it has by then. A lost push does no harm. A lost

@@ -8,9 +8,9 @@ const MESSAGES_PER_TURN = 16;
 export const BACKLOG_MAX = 4096;
 
 /**
- * Defers the messages of a burst. All datagrams share one socket. Without the backlog, a heartbeat would wait in that
- * socket until every broadcast ahead of it had been forwarded. With the backlog, the socket is drained first and the
- * broadcasts are forwarded afterwards.
+ * Defers the messages of a burst. All datagrams share one socket. So without the backlog, a heartbeat would wait in
+ * that socket until every broadcast ahead of it had been forwarded. With the backlog, the socket is drained first and
+ * the broadcasts are forwarded afterwards.
  */
 export class Backlog {
   readonly #waiting = new Fifo<{ readonly from: MemberRef; readonly message: TreeMessage }>();

@@ -79,7 +79,10 @@ export function isPlausible({ kind }: Combination, combined: Uint8Array, members
   return isNumeric && answers.reduce((sum, one) => sum + one.members, 0) <= members;
 }
 
-/** The sum, the smallest and the largest number. undefined when these are not three numbers. */
+/**
+ * Decodes a combined numeric answer into its sum, its smallest and its largest number. Returns undefined unless the
+ * bytes hold three finite numbers.
+ */
 export function numbersOf(bytes: Uint8Array): readonly [number, number, number] | undefined {
   if (bytes.length !== 8 * NUMBERS) return undefined;
   const [sum = 0, least = 0, most = 0] = new Float64Array(bytes.slice().buffer);
@@ -91,7 +94,9 @@ export function numberOf({ data }: Answer): number {
 }
 
 /**
- * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... up to the first malformed answer.
+ * Decodes a list of answers, and stops at the first malformed one. Each answer has this form:
+ *
+ *   members u32 | number of names u8 | length of the data u32 | data | for each name: length u16 | name
  */
 export function answersOf(bytes: Uint8Array): Answer[] {
   const input = new ByteReader(bytes);

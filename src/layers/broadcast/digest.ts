@@ -66,7 +66,7 @@ const TRANSFER_MS = 2000;
  * members. Requesting that part meanwhile would put a second copy on the same slow link.
  */
 export class Transfers {
-  /** The last message that arrived on a stream, by its sender's boot id. The latest comes last. */
+  /** For each sender's boot id, the last message that arrived from it on a stream. The most recent entry comes last. */
   readonly #last = new BoundedMap<number, { readonly count: number; readonly atMs: number }>(SENDERS_MAX);
 
   note(nowMs: number, id: string): void {

@@ -20,14 +20,14 @@ import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
 /** The retransmission backoff for a member that gets the message only for itself, in units of the ack timeout. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
-/** A member counts as silent after this many attempts, if it is dead or its grace period is over. */
+/** A living member gets at least this many attempts before it counts as silent. A dead member gets only one. */
 const ATTEMPTS_MIN = 4;
 /**
- * A member acknowledges first and reports later. If no report arrives within this many ack timeouts, we request it, and
- * double the timeout with each request.
+ * A member first acknowledges a message, and later reports how many members it has reached. If no report arrives within
+ * this many ack timeouts, we request it, and double the timeout with each request.
  */
 const REPORT_WAIT_FACTOR = 1;
-/** A child is replaced after this many unanswered requests. */
+/** A delegate (see Forwarder) is replaced after this many unanswered requests for its report. */
 const REQUESTS_MAX = 2;
 /** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
 const BELIEF = 0.75;
@@ -40,7 +40,7 @@ const SLOW_WAITS = 3;
 /** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
 const SENDS_PER_TURN = 64;
 
-/** Our children in the tree must report this many ack timeouts before our own report is due. */
+/** Our delegates must report this many ack timeouts before our own report is due. */
 const EARLIER_WAITS = 2;
 /**
  * A timer counts as late when it is overdue by this share of the ack timeout. The deadline is then extended by the
@@ -67,7 +67,7 @@ export interface ForwarderParts {
   readonly port: LayerPort;
   readonly silence: Silence;
   readonly timeouts: Timeouts;
-  /** How much longer an ack may take because earlier messages of ours are in front of this one, ms. */
+  /** How much longer an ack may take because our earlier messages are queued ahead of this one, ms. */
   queuedMs(): number;
   /** Charges `bytes` to the rate limit for data that other members request. Returns false when it is exceeded. */
   maySendLong(bytes: number): boolean;
@@ -136,7 +136,7 @@ export class Forwarder {
     else this.#parts.port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
   }
 
-  /** Handles another member's request for a report. An immediate answer echoes `attempt`. */
+  /** Handles another member's request for a report. An immediate answer echoes `attempt`, to measure the round trip. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
     // Ignore a request about a larger interval (a lower level) than the one that we were asked to cover.
@@ -299,8 +299,8 @@ export class Forwarder {
   }
 
   /**
-   * Sends the message for a new task. If the present member has been silent for too long, tries again, or
-   * tries another member.
+   * Moves a task forward. For a new task, it sends the message. If the task's current member has been silent for too
+   * long, it retries that member or tries another one.
    */
   #proceed(nowMs: number, task: Task): void {
     const { port, silence, timeouts } = this.#parts;

@@ -23,8 +23,9 @@ interface Repair {
 }
 
 /**
- * Requests the missing messages that hold up later ordered messages. The other repair mechanisms can leave such gaps:
- * nobody retransmits what was sent while this member was considered dead, and digests list only the latest messages.
+ * Requests the missing messages that hold up later ordered messages. This is needed because retransmissions and digests
+ * do not repair every gap: nobody retransmits what was sent while this member was considered dead, and digests list
+ * only the latest messages.
  */
 export class GapRepair {
   readonly #port: LayerPort;

@@ -1,6 +1,6 @@
 /**
  * The id of a message: 8 characters of 8 bits. The first four are the sender's random boot id, the others a counter.
- * This lets members list the messages that they have in a few bytes.
+ * Because a sender's ids are consecutive, members can list the messages that they have in a few bytes.
  */
 export const ID_BYTES = 8;
 

@@ -59,7 +59,7 @@ export interface TreeAskRequest extends TreeRequest {
 }
 
 export interface BroadcastCommands {
-  /** A batch that had to be split has one result for each message. */
+  /** The answer is an array, with one result for each message, when a batch had to be split. */
   send: { args: BroadcastRequest; answer: BroadcastResult | BroadcastResult[] | undefined };
   ask: { args: TreeAskRequest; answer: Tally };
   agreement: { args: { readonly timeoutMs: number }; answer: Agreement };
@@ -91,8 +91,8 @@ export class Broadcast implements Layer {
   /** The forwarders with no work left, in the order in which they became idle. They are evicted first. */
   readonly #idle = new Set<Forwarder>();
   /**
-   * An iterator that stays at the first idle forwarder. A new iterator would have to skip all deleted entries before
-   * it.
+   * An iterator over the idle forwarders, which is kept between evictions. A new iterator would have to skip all
+   * deleted entries again.
    */
   #evictions: Iterator<Forwarder> | undefined;
   readonly #receiver: Receiver;
@@ -343,8 +343,8 @@ export class Broadcast implements Layer {
   }
 
   #forgetOld(nowMs: number): void {
-    // Drop the iterator to free memory. While it does not advance, it retains every hash table that its Set has
-    // outgrown.
+    // Drop the iterator to free memory. In V8, an iterator that does not advance keeps alive every hash table that its
+    // Set has outgrown.
     this.#evictions = undefined;
     this.#forgetMs = Number.POSITIVE_INFINITY;
     for (const forwarder of this.#forwarders.values()) {
@@ -390,7 +390,7 @@ export class Broadcast implements Layer {
       this.#idle.add(forwarder);
       forwarder.shrink();
     } else {
-      // A forwarder that was done may be asked to cover more members.
+      // Mark the forwarder as active again, because one that was done may have been asked to cover more members.
       this.#idle.delete(forwarder);
       this.#active.add(forwarder);
       this.#wakeAt(forwarder.dueMs);

@@ -34,9 +34,15 @@ export const PACKET_BYTES_MAX = 1200;
  * How long the sender waits for a report, ms. A receiver derives the message's age from how much of this time remains.
  */
 export const REPORT_MS = 8000;
-/** Maximum number of silent members that a message lists, so that the receiver need not detect them again. */
+/**
+ * Maximum number of silent members that a message lists. The list lets the receiver avoid these members without first
+ * waiting for them itself.
+ */
 export const AVOIDED_MAX = 8;
-/** The maximum size of data that is not a batch, bytes: a part with its header, plus a margin. */
+/**
+ * The maximum size of a message's data unless it is a batch, bytes. It fits one part of a long message with its header,
+ * plus a margin.
+ */
 const DATA_BYTES_MAX = 70_000;
 /** The maximum total size of the names in a report, bytes. */
 const NAMES_BYTES_MAX = 1024;

@@ -4,7 +4,10 @@ import { AGO_MS_MAX, type Place } from './message.ts';
 
 /** A message waits this long for an earlier one of the same sender. */
 export const ORDER_MS = 5000;
-/** The shorter wait for an earlier message that may never come, because its sender did not know us yet, ms. */
+/**
+ * A message waits only this long for an earlier one if the sender may not have known us yet when it sent that one, ms.
+ * Such an earlier message may never come.
+ */
 export const JOIN_ORDER_MS = 1000;
 /** The maximum number of messages that wait at the same time, and their maximum total size in bytes. */
 export const ORDERED_MAX = 1024;
@@ -44,8 +47,8 @@ interface Waiting extends Place {
 }
 
 /**
- * Passes on the messages of each sender in the order in which they were sent. If an earlier one does not
- * arrive in time, it is left out.
+ * Passes on the messages of each sender in the order in which they were sent. If an earlier message does not arrive in
+ * time, it is skipped.
  */
 export class OrderedReceiver {
   /** Counter of the last delivered message, by the sender's boot id. */

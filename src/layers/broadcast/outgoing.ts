@@ -33,13 +33,13 @@ export interface OutgoingPort {
   readonly uploaded: (id: string, data: Uint8Array) => void;
 }
 
-/** Sends the next piece of a message. Returns true when it was the last one. */
+/** Sends the next piece of a message each time that it is called. Returns true when that piece was the last one. */
 type Job = () => boolean;
 
 /**
- * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets
- * and those on streams have separate windows, so a long message does not delay short ones. Messages that wait for
- * the same window leave as one batch.
+ * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets and those
+ * on streams have separate flow-control windows (windows.ts), so a long message does not delay short ones. Messages
+ * that wait for the same window leave as one batch.
  */
 export class Outgoing {
   readonly #port: OutgoingPort;

@@ -15,7 +15,10 @@ export interface Post {
   readonly finished: (tally: Tally) => void;
 }
 
-/** The posts that travel as one message. While it waits for the window, later posts are added to it. */
+/**
+ * The posts that travel as one message. While a parcel waits for room in the flow-control window, later posts are added
+ * to it.
+ */
 export class Parcel {
   readonly wantsReport: boolean;
   readonly isOrdered: boolean;

@@ -2,7 +2,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, idOf } from './id.ts';
 
-/** A message that is longer than this travels in parts of this size. Each has a tree of its own. */
+/** A message that is longer than this travels in parts of this size. Each part is forwarded along its own tree. */
 export const PART_BYTES = 65_536;
 /** Longest message. */
 export const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;

@@ -123,7 +123,10 @@ export class Receiver {
     });
   }
 
-  /** Passes a message to the program, now or after earlier ones. `done` learns whether the program has it. */
+  /**
+   * Passes a message to the program, either now or after the earlier messages that it has to wait for. `done` is told
+   * whether the program has received it.
+   */
   #deliver(
     nowMs: number,
     { origin, place, isBatch = false }: TreeMessage,

@@ -6,13 +6,14 @@ import { AVOIDED_MAX } from './message.ts';
 const AVOIDED_MS = 5000;
 const POSITIONS_MAX = 1024;
 /**
- * A living member gets this time before it is reported as silent, ms. Garbage collection or a CPU quota
- * delays an ack by much more than a few round trips.
+ * The grace period that a living member gets before it is reported as silent, ms. It is needed because garbage
+ * collection or a CPU quota can delay an ack by much more than a few round trips.
  */
 const GRACE_MS = 1000;
 
 /**
- * Members that have not answered recently, by position. They still get messages, but need not pass them on.
+ * The members that have not answered recently, identified by their position (interval.ts). They still get messages, but
+ * are not chosen to forward them.
  */
 export class Silence {
   /** Until when each position is avoided, the latest last. */

@@ -20,7 +20,7 @@ export const NOBODY: Tally = { delivered: 0, unconfirmed: 0, silent: 0, names: [
 export const UNCONFIRMED: Tally = { ...NOBODY, unconfirmed: 1 };
 export const DELIVERED: Tally = { ...NOBODY, delivered: 1 };
 
-/** Creates a tally of `count` silent members, some of which have these names. */
+/** Creates a tally of `count` silent members. `names` may name only some of them. */
 export function silentTally(count: number, ...names: readonly string[]): Tally {
   return { ...NOBODY, silent: count, names };
 }

@@ -8,7 +8,10 @@ const FIRST_MS = 100;
 const FIRST_FAR_MS = 300;
 /** The ack timeout is based on the round trips of probes until this many broadcast acks have been measured. */
 const MEASURED_MIN = 8;
-/** Bounds of the timeout for a message on a stream, ms. The upper one leaves time for a second delegate. */
+/**
+ * Bounds of the timeout for a message on a stream, ms. The upper bound leaves time to try a second member if the first
+ * one does not answer.
+ */
 export const STREAM_MIN_MS = 500;
 const STREAM_MAX_MS = 3000;
 /** The factor by which the remembered slowest transfer decays with each further transfer. */

@@ -89,10 +89,11 @@ const SLOW_MS = 3000;
 const SILENT_MS = 3500;
 
 /**
- * Congestion control for this member's messages that travel on streams. Its signal is the delay.
+ * Congestion control for this member's messages that travel on streams. It adapts the window to how long the messages
+ * take to reach all members.
  *
- * Their ack timeout is twice the slowest recent transfer. Data is not retransmitted while its stream is open or after
- * it has completed.
+ * The ack timeout of these messages is twice the slowest recent transfer. Data is not retransmitted while its stream is
+ * open or after it has completed.
  */
 export class StreamWindow {
   #limit = PARTS_FIRST * PART_BYTES;
@@ -111,7 +112,8 @@ export class StreamWindow {
     const bytes = Math.max(MESSAGE_BYTES_MIN, length);
     this.#bytes += bytes;
     return (nowMs, isClean) => {
-      // Only a window that is at least half used tells us something about the network.
+      // Grow the window only if at least half of it was in use. Otherwise a fast transfer says nothing about the
+      // network's capacity.
       const isUsed = 2 * this.#bytes >= this.#limit;
       this.#bytes -= bytes;
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);

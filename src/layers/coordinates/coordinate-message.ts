@@ -63,7 +63,8 @@ export function parseSerfCoordinate(data: Uint8Array): Coordinate | undefined {
 }
 
 /**
- * Returns the coordinate if it is possible: nobody is farther away than the longest accepted round trip.
+ * Returns the coordinate if it is plausible, and otherwise undefined. No member can be farther away than the longest
+ * accepted round trip.
  *
  * It rejects non-finite numbers, components above 10 s, a height of 0 or less, and an error above 1.5.
  */

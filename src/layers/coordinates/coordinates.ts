@@ -45,7 +45,8 @@ export interface Distances {
 export const PLACE_NUMBERS = DIMENSIONS + 3;
 
 /**
- * The coordinates of all known members, including this one. As in Distances, two lists are copied faster than pairs.
+ * The coordinates of all known members, including this one. As in Distances, they are stored in parallel lists, which
+ * are faster to copy to another thread than pairs.
  */
 export interface Places {
   readonly names: readonly string[];

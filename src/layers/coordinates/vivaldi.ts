@@ -1,8 +1,8 @@
 /**
- * Network coordinates, calculated as in Serf (Dabek et al. 2004, Vivaldi; Ledlie et al. 2007 for the filter
- * and the gravity). Each member has a point in eight dimensions, and the distance of two points is the round
- * trip between the members. The same input gives the same numbers as in Serf, because members of both use the
- * same coordinates.
+ * Network coordinates, calculated as in Serf (Dabek et al. 2004, Vivaldi; Ledlie et al. 2007 for the filter and the
+ * gravity). Each member has a point in eight dimensions, and the distance of two points is the round trip between the
+ * members. The same input gives the same numbers as in Serf, because hearsay and Serf members exchange their
+ * coordinates.
  */
 export interface Coordinate {
   /** The position in eight dimensions, s. */
@@ -25,7 +25,7 @@ const CE = 0.25;
 const CC = 0.25;
 /** The adjustment is the mean of this many round trips. */
 const ADJUSTMENT_WINDOW = 20;
-/** The median of this many round trips of a member is used. */
+/** For each member, the median of this many recent round trips is used, which filters out outliers. */
 const FILTER_SIZE = 3;
 /**
  * Gravity pulls all coordinates towards the origin, so that they do not drift away together. A larger value

@@ -23,7 +23,7 @@ import { letterOf, UpdateLog } from './update-log.ts';
 
 /** Maximum number of leaves of one core member. Further leaves are refused, and they try another core member. */
 export const ATTACHED_LEAVES_MAX = 4096;
-/** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
+/** A leaf counts as gone when it has sent no heartbeat for this long, ms. That is three heartbeat intervals of 2 s. */
 export const LEASE_MS = 6000;
 /** The maximum number of broadcasts that a leaf has requested and that are not on their way yet. */
 export const WANTED_MAX = 1024;
@@ -198,7 +198,7 @@ export class AttachedLeaves {
     const isProven =
       message.number !== 0 && [period, period - 1].some((at) => message.number === this.#cookie(address, at));
     if (!isProven) {
-      // Drawn lazily, so that a simulation without leaves consumes no random number here.
+      // Draw the boot id lazily, so that a simulation without leaves consumes no random number for it.
       this.#bootId ??= Math.floor(this.#port.random() * 2 ** 32);
       this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.proof, this.#cookie(address, period), [this.#bootId]), BARE);
       return;
@@ -275,7 +275,7 @@ export class AttachedLeaves {
     // Send only new broadcasts from now on. The leaf learns of earlier ones from the ids in the pulses (our answers to
     // its heartbeats).
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
-    // Never clear the flag: a heartbeat without it may be an older one that was reordered.
+    // Never clear `isEager`, because a heartbeat without the eager flag may be an older one that arrived late.
     leaf.isEager ||= isEager;
     let position = this.#log.last;
     const ids: number[] = [];

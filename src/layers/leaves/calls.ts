@@ -23,7 +23,9 @@ export class Calls {
   readonly #port: LayerPort;
   readonly #handle: CallHandler;
   readonly #asker: Asker;
-  /** The answers to requests of others, the oldest first. undefined: not answered yet. */
+  /**
+   * Our answers to the requests of other core members, the oldest first. The value is undefined until we have answered.
+   */
   readonly #handled = new BoundedMap<string, Uint8Array | undefined>(CALLS_MAX);
   #last: number | undefined;
 

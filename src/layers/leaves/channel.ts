@@ -51,8 +51,9 @@ export interface ChannelPort {
 }
 
 /**
- * Carries frames between a leaf and one of its core members. Either a frame is acknowledged, or the sender is told that
- * it was given up. The channel uses only packets, because nobody can open a stream to a leaf behind a NAT.
+ * Carries frames between a leaf and one of its core members. Each frame is retransmitted until it is acknowledged or
+ * the channel gives up, and the sender is told which. The channel uses only packets, because nobody can open a stream
+ * to a leaf behind a NAT.
  */
 export class LeafChannel {
   readonly #session: number;

@@ -19,7 +19,7 @@ const RECORD_MS = 100_000;
 const OWNERS_MS = 500;
 /** The interval between two scans for expired entries, ms. */
 const FORGET_MS = 10_000;
-/** The number of names per message. This many fit into a packet, if they are not very long. */
+/** The number of leaf names per message. This many fit into one packet, unless the names are very long. */
 const NAMES_PER_MESSAGE = 32;
 /** The maximum number of core members that are tried for one leaf. A leaf has two, and briefly three. */
 const CORES_MAX = 4;

@@ -24,7 +24,10 @@ import {
 } from './message.ts';
 import { deliveryError, UnicastRouter } from './unicast.ts';
 
-/** The maximum number of other core members that a leaf is told about, in case its own ones fail. */
+/**
+ * The maximum number of other core members that a leaf is told about, so that it has alternatives when its own core
+ * members fail.
+ */
 const PLACES_MAX = 24;
 /** The maximum number of requests from leaves that the program has not answered yet. */
 const REQUESTS_MAX = 1024;

@@ -50,7 +50,7 @@ const WORDS: readonly number[] = [3, 1, 1, 1, 2, 1, 0, 2, 2, 0];
 export const REFUSED = { full: 0, nameTaken: 1 } as const;
 
 export const HEARTBEAT = {
-  /** "Send me all broadcasts." A leaf asks only one of its core members for this. */
+  /** Asks the core member to send the leaf all broadcasts. A leaf sets this flag for only one of its core members. */
   eager: 1,
   /** Requests the ids of the latest broadcasts. */
   ids: 2,
@@ -112,7 +112,7 @@ export const FRAME = {
   want: 4,
   /** Outcome u8 | data. */
   answer: 5,
-  /** Name of the sender | data. Its number is the id of the message, or 0. */
+  /** Name of the sender | data. The frame's request number holds the id of the message, or 0. */
   message: 6,
   /** Id (two words) | name of the sender | data. */
   update: 7,
@@ -159,7 +159,7 @@ export const CORE = {
   ask: 32,
   /** Request u32 | the answer. */
   answer: 33,
-  /** 1 or 0 u8 | names: "These leaves are attached to me", or no longer. */
+  /** 1 or 0 u8 | names. With 1, the named leaves are attached to the sender. With 0, they are no longer attached. */
   notice: 34,
 } as const;
 
@@ -167,8 +167,8 @@ export const SUBJECT = {
   /** Name of a leaf. The answer has the names of its core members. */
   find: 0,
   /**
-   * Empty name | sender | receiver | id u32 | data. Without an id: receiver | sender | data. The answer is a
-   * byte of DELIVERY.
+   * The fields are: an empty name | sender | receiver | id u32 | data.
+   * A message without an id has the fields: receiver | sender | data. The answer is a byte of DELIVERY.
    */
   deliver: 1,
 } as const;
@@ -182,11 +182,14 @@ export const DELIVERY = {
   withoutIds: 0,
   arrived: 1,
   absent: 2,
-  /** Too many frames wait for the leaf, so it was not sent. */
+  /** The message was not sent, because too many frames are already waiting for the leaf. */
   full: 3,
   /** The message was not confirmed in time, but may have arrived. */
   unknown: 4,
 } as const;
 
-/** The number of ids of received messages that are remembered. A duplicate on another route follows within seconds. */
+/**
+ * The number of ids of received messages that are remembered. They need not be kept for long, because a duplicate on
+ * another route arrives within seconds.
+ */
 export const UNICAST_IDS_MAX = 65_536;

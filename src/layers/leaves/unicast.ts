@@ -72,7 +72,10 @@ export class UnicastRouter {
     else this.#port.refuse();
   }
 
-  /** `soFar` is the result of the routes that were tried before. */
+  /**
+   * Tries to deliver the message through each of these members in turn. `soFar` is the result of the routes that were
+   * tried before.
+   */
   #tryEach([member, ...others]: readonly MemberRef[], unicast: Unicast, soFar: number, done: Done): void {
     if (member === undefined) {
       done(soFar);

@@ -6,8 +6,8 @@ import { encodeFrame, FRAME, textField, words } from './message.ts';
 export const UPDATES_MAX = 4096;
 export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
 /**
- * The limit on kept broadcasts while a leaf is behind. It is higher because batches arrive much faster than a leaf
- * takes messages.
+ * The maximum number of kept broadcasts while some leaf has not been sent all of them. It is higher than UPDATES_MAX,
+ * because batches of broadcasts can arrive much faster than a leaf receives them.
  */
 export const UPDATES_UNSENT_MAX = 131_072;
 /** How long a broadcast is kept, ms. A leaf that has lost both core members finds others within this time. */

@@ -11,7 +11,10 @@ export const REQUESTS_UNANSWERED_MAX = 1024;
  * through when a stuck program has used up that limit.
  */
 export const REQUESTS_RESERVED = 256;
-/** The maximum number of replies that are kept in case they were lost, and their maximum total size in bytes. */
+/**
+ * The maximum number of replies that are kept so that they can be resent after a loss, and their maximum total size in
+ * bytes.
+ */
 export const REPLIES_MAX = 16_384;
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /**

@@ -4,8 +4,8 @@ const KEPT_MS = 90_000;
 export const ENVELOPE_IDS_MAX = 131_072;
 
 /**
- * Remembers the ids of received envelopes. They are divided into two halves by time, and the older half is
- * forgotten as a whole.
+ * Remembers the ids of received envelopes. The ids are kept in two sets, a current and an older one. When a new set is
+ * started, the older one is dropped as a whole.
  */
 export class EnvelopeIds {
   #current = new Set<number>();

@@ -23,8 +23,8 @@ export const KEY_STEP = {
   list: 4,
 } as const;
 /**
- * For this long after a step, a member refuses steps to a different key. Two changes at the same time could
- * leave members without a common key.
+ * For this long after a step of a key rotation, a member refuses the steps of a rotation to a different key, ms. Two
+ * concurrent rotations could leave the members without a common key.
  */
 export const ROTATION_MS = 30_000;
 
@@ -43,8 +43,8 @@ export interface KeyAccess {
 }
 
 /**
- * True when a node accepts and sends only encrypted messages. Otherwise anybody could give it a key, or read
- * the new one.
+ * True when a node accepts and sends only encrypted messages. Key changes require this, because otherwise anybody could
+ * give the node a key, or read the new key in transit.
  */
 export function isFullyEncrypted({ keyring, verifyIncoming = true, verifyOutgoing = true }: KeyAccess): boolean {
   return (keyring?.size ?? 0) > 0 && verifyIncoming && verifyOutgoing;

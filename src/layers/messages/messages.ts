@@ -187,7 +187,7 @@ class Messages implements Layer {
     });
   }
 
-  /** Sends a message with a topic. The answer is the reason of a failure, or undefined. */
+  /** Sends a message with a topic. `answer` gets the reason if that fails, and otherwise undefined. */
   #sendTopic(
     nowMs: number,
     { to, frame, isReliable }: TopicUnicast,

@@ -127,7 +127,7 @@ export class Asker {
     if (waiting.size > 0) this.tick(nowMs);
   }
 
-  /** Call this when members have changed. Those that are gone now will not answer. */
+  /** Call this when members have changed. It makes us stop waiting for the answers of members that are now gone. */
   onMembersChanged(nowMs: number): void {
     if (this.#asks.size === 0) return;
     this.#goneDueMs ??= nowMs + GONE_MS;

@@ -6,7 +6,7 @@ import { EnvelopeIds } from './envelope-ids.ts';
 export const ENVELOPE_AGE_MAX_MS = 60_000;
 /** If an envelope's time is more than this many ms in the future, we ask the sender for its clock again. */
 const AHEAD_MAX_MS = 1000;
-/** How long an envelope waits for the clock of its sender, ms. */
+/** How long we hold an envelope while we wait for its sender to report its clock, ms (see Senders). */
 export const HELD_MS = 10_000;
 export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -116,8 +116,9 @@ export class Senders {
     const sentMs = envelope.sentMs + sender.offsetMs;
     if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - ENVELOPE_AGE_MAX_MS, this.#ids.sinceMs))
       return false;
-    // An envelope cannot arrive before it was sent, so correct the offset. Either the answer with the clock took longer
-    // than this envelope, or one of the clocks is slightly fast.
+    // If the envelope seems to have arrived before it was sent, our offset to the sender's clock is wrong, so correct
+    // it. Either the sender's answer with its clock was longer in transit than this envelope, or one of the clocks is
+    // slightly fast.
     if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
     return true;
   }

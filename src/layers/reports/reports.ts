@@ -26,7 +26,7 @@ export const RUMORS_KEPT = 64;
 const SAME_UPDATE_MS = 60_000;
 /** The maximum age of the digest in an answer, ms. */
 const DIGEST_AGE_MS = 1000;
-/** Stands for "never", where a message reports how long ago an update arrived. */
+/** In an answer about how long ago an update arrived, this value means that the update never arrived. */
 const NOT_HEARD = 0xffffffff;
 const MS_MAX = NOT_HEARD - 1;
 /** The upper bound of a measured round trip, ms. A request is retransmitted sooner than this. */
@@ -188,8 +188,8 @@ class Reports implements Layer {
         if (values[0] === NOT_HEARD) unaware.push(name);
         else heard.push({ name, atMs: atMs - values[0] });
       }
-      // The times are estimated from round trips, so they can be too early. Clamp them to the time at the update's
-      // origin (the member `about`), because no member can have known the update before it.
+      // The arrival times are estimated from round trips, so they can be too early. Clamp them to the time at the
+      // update's origin (the member `about`), because no member can have known the update before it.
       const sentMs = heard.find(({ name }) => name === about)?.atMs ?? Number.NEGATIVE_INFINITY;
       for (const each of heard) each.atMs = Math.max(each.atMs, sentMs);
       heard.sort((a, b) => a.atMs - b.atMs || Number(b.name === about) - Number(a.name === about));

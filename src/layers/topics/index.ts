@@ -42,7 +42,9 @@ export const topics: LayerKind<ProgramQueue | undefined> = {
 class Topics implements Layer {
   readonly #port: LayerPort;
   readonly #queue: ProgramQueue | undefined;
-  /** Created on first use, because most members never see a topic. */
+  /**
+   * The Broadcast layer that carries the topics. It is created on first use, because most members never see a topic.
+   */
   #tree: Layer | undefined;
 
   constructor(port: LayerPort, queue: ProgramQueue | undefined) {

@@ -68,7 +68,10 @@ class ZoneWatch implements Layer {
   #round = 0;
   readonly #inquiry = new LinkInquiry();
   #hasAsked = false;
-  /** undefined while we are not a relay, and have neither a link nor an open inquiry. */
+  /**
+   * When the next tick is due. It is undefined while we are not a relay, and have neither a zone link nor an open
+   * inquiry.
+   */
   dueMs: number | undefined;
 
   constructor(port: LayerPort) {
@@ -95,7 +98,7 @@ class ZoneWatch implements Layer {
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#links) {
       // Keep a lost zone even when it has no members left, so that the program learns of its return. Do so only up to
-      // ZONE_LINKS_MAX zones, because zones can be spoofed.
+      // ZONE_LINKS_MAX zones, because any member can invent zones.
       const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;
       if (zone === own || others.includes(zone) || !isOver) continue;
       this.#links.delete(zone);
@@ -189,8 +192,8 @@ class ZoneWatch implements Layer {
     if (zone !== this.#zones.own || this.#zones.relays(message.zone).length === 0) return;
     const link = this.#linkTo(nowMs, message.zone);
     const wasLost = link.isLost;
-    // Gossip the epoch if it is new. A relay also answers an outdated epoch with the current one, because the sender
-    // may be a new relay that does not know it yet.
+    // Gossip the link epoch (see ZoneState) if it is new. A relay also answers an outdated epoch with the current one,
+    // because the sender may be a new relay that does not know it yet.
     if (link.acceptEpoch(nowMs, message.linkEpoch) || (this.#wasRelay && message.linkEpoch < link.linkEpoch))
       this.#notify(message.zone, link, wasLost);
   }

@@ -19,7 +19,10 @@ export class LinkInquiry {
     return this.#waiting.length > 0;
   }
 
-  /** Returns the relays that must be asked now. `own` is our own answer if we are a relay. */
+  /**
+   * Starts an inquiry, or joins the one that is running. Returns the relays that must be asked now. `own` holds our own
+   * reports if we are a relay.
+   */
   start(
     nowMs: number,
     others: readonly MemberRef[],

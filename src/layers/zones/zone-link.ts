@@ -3,7 +3,7 @@ import type { ZoneLinkReport } from './message.ts';
 
 /** A zone is silent when nobody has heard from it for this long, ms. */
 const SILENT_MS = 3000;
-/** A difference between member lists that lasts less than this is taken for an update in flight, ms. */
+/** If the member lists of two zones differ for less than this time, we assume that an update is still in flight, ms. */
 const DIFFERENCE_MS = 1000;
 /**
  * After exchangeSoon(), a relay waits only its rank (0, 1 or 2) times this long before it exchanges lists, ms. This
@@ -12,7 +12,9 @@ const DIFFERENCE_MS = 1000;
 const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */
 const EXCHANGE_SOON_MS = 5000;
-/** Pause between two exchanges with one zone, if the first one was not enough, ms. */
+/**
+ * Pause between two exchanges of member lists with one zone, if the lists still differ after the first exchange, ms.
+ */
 const EXCHANGE_MS = 10_000;
 /**
  * The largest accepted jump of the link epoch. Without a limit, a forged epoch could be so high that no later epoch
@@ -48,7 +50,7 @@ export class ZoneLink {
   /** The byte counters of the last few seconds, the latest last. */
   readonly #measured: (Bytes & { readonly atMs: number })[] = [];
   #exchangedMs = Number.NEGATIVE_INFINITY;
-  /** Until this time a difference is a reason to exchange lists at once. */
+  /** Until this time, member lists that differ are exchanged at once, without the usual wait. */
   #hurriedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number) {
@@ -66,7 +68,7 @@ export class ZoneLink {
     return nowMs - this.heardMs <= SILENT_MS;
   }
 
-  /** True when neither we nor anybody else hears from the zone. */
+  /** True when neither we nor any other relay has heard from the zone for SILENT_MS. */
   isSilent(nowMs: number): boolean {
     return !this.isHeard(nowMs) && nowMs - this.#confirmedMs > SILENT_MS;
   }
@@ -137,7 +139,7 @@ export class ZoneLink {
   setEpoch(nowMs: number, linkEpoch: number): void {
     if (!this.isLost) this.lostMs = nowMs;
     this.linkEpoch = linkEpoch;
-    // A restored zone link probably has many updates to catch up on.
+    // Exchange member lists soon, because many updates were probably missed while the zone was unreachable.
     this.exchangeSoon(nowMs);
   }
 }

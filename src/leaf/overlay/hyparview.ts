@@ -11,10 +11,14 @@ export type ViewMessage =
   | { readonly kind: 'walk'; readonly member: MemberRef; readonly steps: number }
   /** A request to become a neighbour. With `isUrgent`, the receiver accepts even if it must evict another neighbour. */
   | { readonly kind: 'ask'; readonly isUrgent: boolean }
-  /** The answer to `ask`. `replaced` is the neighbour that was evicted for the asker, and needs another neighbour. */
+  /**
+   * The answer to `ask`. `replaced` is the neighbour that the sender has evicted to make room for the asker. That
+   * member now needs a new neighbour.
+   */
   | { readonly kind: 'answer'; readonly isAccepted: boolean; readonly replaced?: MemberRef | undefined }
   /**
-   * Ends the neighbour relation. `isLeaving`: the sender stops. `others` are candidates to replace it, the best first.
+   * Ends the neighbour relation. `isLeaving` is true when the sender is shutting down. `others` are candidates to
+   * replace the sender, the best first.
    */
   | { readonly kind: 'part'; readonly isLeaving: boolean; readonly others: readonly Observation[] }
   /** A sample of the members that the origin knows, beginning with the origin. It takes a random walk. */
@@ -83,7 +87,7 @@ export const REPLACED_PER_SECOND = 10;
 export const LISTS_PER_SECOND = 20;
 /** The maximum number of open neighbour requests, as a multiple of the size of the active view. */
 const ASKED_FACTOR = 2;
-/** After this many refusals we wait for the next shuffle. */
+/** After this many refused neighbour requests, we stop asking until the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
  * Once the passive view is full, only this fraction of shuffles also goes to a contact or a lost neighbour. These extra
@@ -111,8 +115,9 @@ interface Asked {
  * Pereira, Rodrigues 2007). Links always have two sides: a member becomes a neighbour only when it has accepted. This
  * differs from the paper in three points:
  *
- * - With each shuffle, a random member replaces a neighbour. Without this, closed groups can arise. All views
- *   in them are full, so nobody looks for neighbours, and no shuffle ever leaves them.
+ * - With each shuffle, a random member replaces a neighbour. Without this, isolated groups of members can arise. In
+ *   such a group all active views are full, so no member looks for new neighbours, and no shuffle ever leaves the
+ *   group.
  * - We remember contacts and failed neighbours for as long as we live, and exchange members with them. So
  *   two groups merge that began separately or were cut off from each other.
  * - Neighbours send each other heartbeats, because packets have no connection that could break.
@@ -167,7 +172,10 @@ export class HyParView {
     this.#rejoin();
   }
 
-  /** Stops. The neighbours get each other's names, so that they stay connected. */
+  /**
+   * Leaves the overlay. Each neighbour is sent a sample of the members that we know, so that it can replace us and stay
+   * connected.
+   */
   leave(nowMs: number): void {
     const others = this.#members(nowMs);
     for (const { member } of this.#neighbours) this.#port.send(member, { kind: 'part', isLeaving: true, others });
@@ -428,7 +436,7 @@ export class HyParView {
   /**
    * Adds a neighbour. If the active view is full, it evicts another neighbour and returns that one. `lonely` is the
    * member that the new neighbour has evicted to make room for us. Both evicted members now lack a neighbour, so we
-   * suggest `lonely` to ours.
+   * suggest `lonely` to the member that we evict.
    */
   #add(nowMs: number, member: MemberRef, lonely?: MemberRef): MemberRef | undefined {
     if (this.#neighbourOf(member.name)) return undefined;

@@ -6,8 +6,8 @@ const WAIT_MS_MIN = 20;
 const WAIT_MS_MAX = 3000;
 
 /**
- * Estimates how long after its first announcement a message arrives. A member that waits less than this requests
- * messages that are still in flight, and gets them twice.
+ * Estimates how long after its first announcement a message arrives. If a member waited for less than that time, it
+ * would request messages that are still in flight, and would get them twice.
  */
 export class Lateness {
   readonly #samples = new Float64Array(SAMPLES).fill(FIRST_MS);

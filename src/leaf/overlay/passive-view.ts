@@ -66,7 +66,7 @@ export class PassiveView {
     const entries = this.#entries;
     const found: Observation[] = [];
     while (found.length < count && found.length < entries.length) {
-      // The members that are already chosen are at the start of the array.
+      // A partial Fisher-Yates shuffle: the chosen members are moved to the start of the array, so pick from the rest.
       const at = found.length + this.#below(entries.length - found.length);
       const entry = entries[at] as Entry;
       const ageMs = nowMs - entry.heardMs;

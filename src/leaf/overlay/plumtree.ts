@@ -20,7 +20,10 @@ export type TreeMessage =
   | ({ readonly kind: 'payload' } & Payload)
   /** We have these messages. */
   | { readonly kind: 'have'; readonly messages: readonly Announcement[] }
-  /** Send me payloads from now on, and the message `id` at once. With `id` '' no message is requested. */
+  /**
+   * Asks the receiver to send us payloads from now on, and the message `id` at once. If `id` is '', no message is
+   * requested.
+   */
   | { readonly kind: 'graft'; readonly id: string }
   /** Send me only announcements from now on. */
   | { readonly kind: 'prune' };
@@ -95,7 +98,7 @@ export class Plumtree {
   readonly #port: TreePort;
   readonly #settings: TreeSettings;
   readonly #links = new Map<string, Link>();
-  /** When each known message was sent. The oldest first, as in #kept. */
+  /** The time at which each known message was sent, by id. As in #kept, the oldest entry comes first. */
   readonly #ids = new Map<string, number>();
   readonly #kept = new Map<string, Kept>();
   #keptBytes = 0;

@@ -6,7 +6,10 @@ export interface InterfaceAddress {
   readonly name: string;
   readonly address: string;
   readonly prefixLength: number;
-  /** Its interface is a loopback device, which can have any address. */
+  /**
+   * True when the address belongs to a loopback device. The address alone does not tell, because such a device can have
+   * any address.
+   */
   readonly isInternal: boolean;
   /** Its interface has the default route. */
   readonly isDefault: boolean;
