@@ -1,4 +1,4 @@
-/** hearsay/prometheus: the metrics of a node, for programs that have a `/metrics` of their own. */
+/** hearsay/prometheus: the metrics of a node, for programs that already serve a `/metrics` endpoint. */
 import type { Cluster } from '../cluster/cluster.ts';
 import { clusterMetrics } from './cluster.ts';
 import { metricsToText, TEXT_TYPE } from './text.ts';

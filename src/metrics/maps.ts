@@ -5,8 +5,8 @@ import type { Metric } from './text.ts';
 type MapUsage = NonNullable<ClusterStats['maps']>[number];
 
 /**
- * Maximum number of maps that get their own metric series. A program may open a map for each tenant, so the fullest
- * maps take priority.
+ * Maximum number of maps that get their own metric series. The limit exists because a program may open one map per
+ * tenant. When there are more maps, the fullest ones are reported.
  */
 export const MAPS_MAX = 256;
 

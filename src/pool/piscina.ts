@@ -12,8 +12,8 @@ export function providePiscina(bundled: () => typeof Piscina): void {
 }
 
 /**
- * Loads the worker file in advance, because that would take too long when the first large stream arrives. Returns false
- * when it cannot be loaded.
+ * Loads the worker file in advance, so that the first large stream does not have to wait for the load. Returns false
+ * when the file cannot be loaded.
  */
 export function preparePiscina(workerFile: string): boolean {
   try {

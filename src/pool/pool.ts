@@ -44,8 +44,8 @@ export class JobPool {
   #workerFile = WORKER_FILE;
   #users = 0;
   /**
-   * After a failure the pool is not tried again until all users have released it, because the cause will
-   * probably not disappear.
+   * True after the pool has failed. The cause will probably persist, so the pool is not tried again until every cluster
+   * that uses it has called release().
    */
   #isBroken = false;
 

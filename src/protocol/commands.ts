@@ -224,8 +224,8 @@ export class Commands {
   }
 
   /**
-   * Runs a step that broadcasts something about us. The request is done when that broadcast is finished, or
-   * at once when there are no other members.
+   * Runs `step`, which broadcasts an update about this node. The request is done when that broadcast is finished, or at
+   * once when there are no other members.
    */
   #announced(request: number, step: (cause: Cause) => void): void {
     const token = this.tokenFor(() => this.#done(request, true, 'told'));

@@ -349,12 +349,12 @@ export class GossipEngine {
     return transmit;
   }
 
-  /** The next stream exchange. A driver with `mayDefer` gets the compression of a large message as a job. */
+  /** The next stream exchange. With `mayDefer`, the driver gets a job for compressing a large message itself. */
   pollStream(mayDefer = false): StreamRequest | undefined {
     return this.#parts.streams.poll(mayDefer);
   }
 
-  /** Our state for a request or an answer, written in several turns. */
+  /** Returns a draft that encodes our state over several turns, for a push/pull request or answer. */
   draftState(state: WantedState): StateDraft {
     return this.#parts.pushPull.draft(state);
   }
@@ -374,12 +374,12 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
-  /** Until this time our timers are urgent: others wait for them. A driver of many engines serves those first. */
+  /** Until this time, other members wait for our timers. A driver of many engines serves such an engine first. */
   get urgentUntilMs(): number {
     return this.#parts.timers.urgentUntilMs;
   }
 
-  /** True when other members wait for us to pass on urgent updates: to a slice (protocol §24.4), or between zones. */
+  /** True when others rely on us to forward updates: as a slice leader (protocol §24.4), or as a zone's relay. */
   get isLeader(): boolean {
     return this.#parts.fast?.leaders.isLeader === true || this.#parts.scope.isRelay;
   }
@@ -481,7 +481,7 @@ export class GossipEngine {
     return this.#parts.members.count;
   }
 
-  /** The farthest member, once its round trip has stayed too long for the timeouts of the fast profile. */
+  /** The member with the longest round trip, if that has stayed too long for the timeouts of the fast profile. */
   get distantMember(): { readonly name: string; readonly roundTripMs: number } | undefined {
     return this.#parts.context.farthest.lasting;
   }
@@ -531,10 +531,7 @@ export class GossipEngine {
     return this.#parts.gate.accepts(from);
   }
 
-  /**
-   * A reader for one stream: as acceptor for a stream that the other side opened, else for the answer to
-   * ours.
-   */
+  /** Creates a reader for one stream. `isAcceptor` is true if the other side opened the stream, false if we did. */
   streamReader(isAcceptor: boolean): StreamReader {
     return this.#parts.streamSeal.reader(isAcceptor);
   }
@@ -578,7 +575,7 @@ export class GossipEngine {
     return { bytes, more: answer[0] === MESSAGE.sync };
   }
 
-  /** Updates the standing ack. It is withdrawn while updates are queued, because only the engine piggybacks them. */
+  /** Updates the standing ack (see #ackExt). While updates are queued there is none: it cannot piggyback them. */
   #offerAck(): void {
     const { layers, queue, responder, ring, self, timers } = this.#parts;
     const ext = queue.isEmpty ? self.ext : 0;

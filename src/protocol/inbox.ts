@@ -89,8 +89,8 @@ export class Inbox {
   }
 
   /**
-   * Collects a datagram, which is opened unless its `content` is given. When there is no space for it, the earlier ones
-   * are applied first.
+   * Collects a datagram. Its label and encryption are removed here, unless the caller passes the result as `content`.
+   * When the inbox has no space for it, the collected datagrams are applied first.
    */
   add(nowMs: number, from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { kernels, stats } = this.#context;
@@ -116,7 +116,10 @@ export class Inbox {
     this.#pings[index] = isPing ? Uint8Array.prototype.slice.call(bytes) : undefined;
   }
 
-  /** Acts on what the table has merged on the fast path. Call this before anything else changes the table. */
+  /**
+   * Acts on the updates that the table has merged without the engine (see FastMergedChanges). Call this before anything
+   * else changes the table.
+   */
   catchUp(nowMs: number): void {
     if (this.#parts.fastMerged.apply(nowMs)) this.#hasApplied = true;
   }
@@ -129,8 +132,8 @@ export class Inbox {
     const isFollowed = this.#parts.repair.readOffload(nowMs) || count > 0 || this.#hasApplied;
     this.#hasApplied = false;
     const { codec } = this.#context.kernels;
-    // The codec stops when it is full, so repeat until it has read all datagrams. Even legitimate updates can fill it
-    // when many datagrams come at once.
+    // index() stops when the codec has no room for more records, so repeat until it has read all datagrams. Even
+    // legitimate traffic can fill the codec, when many datagrams come at once.
     for (let first = 0; first < count; first = packetsRead(codec)) this.#apply(nowMs, first, codec.index(count, first));
     this.#count = 0;
     this.#top = 0;

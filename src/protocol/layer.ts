@@ -29,11 +29,14 @@ export interface Layer {
    * With `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
    */
   acked?(nowMs: number, member: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void;
-  /** While nothing happens, the fast profile skips most probes. Return true to have this member probed. */
+  /**
+   * While nothing happens, the fast profile skips most probes. Return true if this member should be probed anyway,
+   * because the layer needs its ack.
+   */
   wantsAck?(member: MemberRef): boolean;
   /**
-   * Our state. It is sent to a member after we have exchanged the lists of members with it. `isJoin`: we have
-   * just joined through it.
+   * Returns this layer's state, which the engine sends to a member after it has exchanged member lists with that
+   * member. `isJoin` is true when we have just joined through that member.
    */
   localState?(isJoin: boolean): Uint8Array;
   /** Receives the state of another member. */
@@ -79,22 +82,25 @@ export interface MemberRef {
 }
 
 /**
- * What a layer may cost. The engine checks a layer's messages against this before it calls the layer, and
- * counts what it drops.
+ * Limits on a layer's traffic. The engine checks each message against them before it calls the layer, and counts the
+ * messages that it drops.
  */
 export interface LayerLimits {
   /** Longest accepted body, in a packet and on a stream. */
   readonly bodyBytes: number;
   /** Maximum number of accepted messages per member and second. */
   readonly perSecond: number;
-  /** Maximum number of messages that the layer may send while it handles one. */
+  /** Maximum number of messages that the layer may send while it handles one received message. */
   readonly answers: number;
-  /** Longest part of an ack, at most ACK_BYTES_MAX together with all other layers. Default 0. */
+  /**
+   * Maximum number of bytes that this layer adds to an ack. The sum over all layers must not exceed ACK_BYTES_MAX.
+   * Default 0.
+   */
   readonly ackBytes?: number | undefined;
   /**
-   * Also accepts messages from addresses without a known member. This is useful because a member that has just joined
-   * is known to only a few others. For the `perSecond` limit, all these addresses together count as one member. Default
-   * false.
+   * If true, the layer also receives messages from addresses that belong to no known member. This is useful because a
+   * member that has just joined is known to only a few others. For the `perSecond` limit, all these addresses together
+   * count as one member. Default false.
    */
   readonly takesStrangers?: boolean | undefined;
 }
@@ -136,8 +142,8 @@ export interface LayerSetup {
 /** Options of a layer's `send()`. */
 export interface SendOptions {
   /**
-   * True: use a stream. The message arrives, or `done` gets the reason. Default false: one packet, which may
-   * be lost.
+   * If true, the message is sent over a stream: either it arrives, or `done` gets the reason for the failure. Default
+   * false: it is sent in one packet, which may be lost.
    */
   readonly isReliable?: boolean | undefined;
   /**
@@ -173,9 +179,9 @@ export interface MemberDigest {
 }
 
 /**
- * The living members, including suspected ones, ordered by their positions. A position is a u32 that depends
- * only on the name and the zone, so it is the same at all members. Members of one zone are neighbours. An
- * index is valid until the list changes. This only happens between two calls of a layer.
+ * The living members, including suspected ones, ordered by their positions on the hash ring. A position is a u32 that
+ * depends only on the member's name and zone, so all members compute the same order. Members of one zone are
+ * neighbours. An index is valid until the list changes, which never happens during a call into a layer.
  */
 export interface Places {
   /** Number of members in the list. */
@@ -254,8 +260,8 @@ export interface LayerPort {
   /** A random number from 0 to below 1. The same seed gives the same numbers. */
   random(): number;
   /**
-   * Sends a message to this layer of another member. When the member does not have the layer, `done` gets the
-   * reason.
+   * Sends a message to this layer on another member. If that member does not have the layer, the send fails, and
+   * `options.done` gets the reason.
    */
   send(to: MemberRef, body: Uint8Array, options?: SendOptions): void;
   /**
@@ -293,13 +299,15 @@ export interface LayerPort {
    */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
   /**
-   * @internal Like deliverBroadcast(), for a valid batch of broadcasts (wire/batch.ts). Returns false unless it is
-   * passed on whole.
+   * @internal Like deliverBroadcast(), for a valid batch of broadcasts (wire/batch.ts). Returns false when some of them
+   * had already arrived. The others are still delivered.
    */
   deliverBatch?(id: string, origin: string, batch: Uint8Array): boolean;
   /** @internal True when the member reads batches. */
   readsBatches?(member: MemberRef): boolean;
-  /** @internal True when all living members read batches. With `ofLayer`, only those with this layer count. */
+  /**
+   * @internal True when all living members can read batches. With `ofLayer`, it checks only members with this layer.
+   */
   allReadBatches?(ofLayer: boolean): boolean;
   /** @internal Like emit(), with one event for each message of a valid batch. */
   emitBatch?(batch: Uint8Array, from: string): void;
@@ -316,12 +324,15 @@ export interface LayerPort {
   vouch(unknownSender: MemberRef): void;
   /** Call this when the layer is done with a sender for which it called vouch(). */
   dismiss(unknownSender: MemberRef): void;
-  /** Calls command() of another layer of this member. `answer` gets an Error when there is none. */
+  /** Calls command() of another layer on this member. `answer` gets an Error when there is no such layer. */
   callLayer(layer: string, command: string, args: unknown, answer: (value: unknown) => void): void;
   /** Passes a message to the program, as if `from` had sent it with send(). */
   deliver(from: MemberRef, payload: Uint8Array, isReliable: boolean): void;
   /** Counts a message that the layer has dropped (`layerMessagesRefused`). */
   refuse(): void;
-  /** Passes an event to the program. The limits for events apply. `from` is the member that caused it. */
+  /**
+   * Passes an event to the program. `from` is the member that caused it. The event is dropped if too many messages or
+   * bytes already wait for the program (EVENT_LIMITS in cluster/bridge/event-outbox.ts).
+   */
   emit(body: Uint8Array, from?: MemberRef): void;
 }

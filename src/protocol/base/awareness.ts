@@ -1,7 +1,7 @@
 /**
- * This node's health in its own opinion: 0 is healthy, higher is worse (protocol §13). Failed probes and
- * refuted accusations raise the score, answered probes lower it. The score makes the protocol period longer,
- * so a slow node accuses fewer members, not more (Lifeguard, LHM).
+ * This node's health in its own opinion: 0 is healthy, higher is worse (protocol §13). The score rises when a probe
+ * fails or this node has to refute an accusation, and falls when a probe is answered. A higher score makes the protocol
+ * period longer, so that a slow node accuses fewer healthy members (Lifeguard's local health multiplier).
  */
 export class Awareness {
   readonly #scoreMax: number;

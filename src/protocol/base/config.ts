@@ -68,8 +68,8 @@ export interface EngineConfig extends TuningValues {
   readonly allowedCidrs: readonly string[] | undefined;
 
   /**
-   * The events about members that the driver wants. Others are counted, but no object is made for them.
-   * Default: all.
+   * The types of member events that the driver wants. Events of other types are counted, but no event object is created
+   * for them. Default: all.
    */
   readonly memberEvents: readonly MemberEventName[];
   /**
@@ -80,8 +80,8 @@ export interface EngineConfig extends TuningValues {
   /** Report each answered probe as an event. Default false, because most programs do not need it. */
   readonly probeEvents: boolean;
   /**
-   * Called for every alive message about another member; false ignores the message. Must be fast and have no
-   * side effects.
+   * Called for every alive message about another member. Return false to ignore the message. The function must be fast
+   * and have no side effects.
    */
   readonly aliveFilter: AliveFilter | undefined;
   /** Called once per join with everything that the other side sent; false refuses it. */
@@ -106,13 +106,17 @@ export interface EngineConfig extends TuningValues {
    */
   readonly stopwatch: Stopwatch | undefined;
   /**
-   * True when this process runs many members, as in a load test. Its members then do not announce pauses of the
-   * process. One pause would affect all of them, so each would send an update to all others at the same moment.
+   * True when this process runs many members, as in a load test. These members then do not announce pauses of the
+   * process (see Pauses). One pause would affect all of them, so each would send an update to all others at the same
+   * moment.
    */
   readonly sharesProcess: boolean;
   /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
   readonly heartbeats: HeartbeatOffload | undefined;
-  /** Records member events, so that no object is made for them. The engine emits 'logged' instead. Default none. */
+  /**
+   * A log that records member events without creating an object for each. With a log, the engine emits 'logged' events
+   * in place of member events. Default none.
+   */
   readonly memberLog?: MemberLog | undefined;
 }
 
@@ -120,7 +124,7 @@ export interface MemberLog {
   /** Notes an event about the row in this slot of the member table. */
   append(type: RowEventName, slot: number): void;
   appendAll(type: RowEventName, slots: Int32Array): void;
-  /** Copies the noted rows. It is called before the table changes again. */
+  /** Copies the rows for which append() has noted events. The engine calls this before the table changes again. */
   copy(): void;
 }
 

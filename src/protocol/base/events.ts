@@ -3,7 +3,7 @@ import { type GossipEvent, type MemberEvent, ROW_EVENTS } from './types.ts';
 
 const NAMES: ReadonlySet<string> = new Set(ROW_EVENTS);
 
-/** True for an event about a member. A program must not lose such events. */
+/** True for an event about a member. Events of this kind must never be dropped on their way to the program. */
 export function isMemberEvent(event: GossipEvent): event is MemberEvent {
   return NAMES.has(event.type);
 }
@@ -19,7 +19,7 @@ export function isBatchEvent(event: GossipEvent): event is PayloadEvent & { read
   return (event as PayloadEvent).isBatch === true;
 }
 
-/** Splits the event of a batch into one event per message. */
+/** Splits an event whose payload is a batch of messages into one event per message. */
 export function splitBatch(event: PayloadEvent): GossipEvent[] {
   const { from } = event;
   const entries = entriesOf(event.payload);

@@ -98,7 +98,7 @@ export function pushPullScaleMs(intervalMs: number, n: number): number {
   return intervalMs * (ceilLog2(n) - ceilLog2(PUSH_PULL_SCALE_THRESHOLD) + 1);
 }
 
-/** Length of a protocol period at a health score (Lifeguard, LHA-Probe). */
+/** Length of a protocol period for a node with this health score (see Awareness; Lifeguard, LHA-Probe). */
 export function scaledProbeIntervalMs(probeIntervalMs: number, score: number): number {
   return probeIntervalMs * (score + 1);
 }

@@ -16,9 +16,9 @@ const UNPROBED_PERIODS = 8;
 const UNPROBED_MS_MIN = 8000;
 
 /**
- * Finds out whether the others reach this member. Acks go to the advertised address, while a ping over TCP is answered
- * on its own connection. So if only TCP answers our probes, there are two possible causes. If others still probe us,
- * UDP is blocked. If nobody probes us at all, the advertised address is wrong.
+ * Finds out whether other members can reach this member. They send UDP acks to our advertised address, but answer a TCP
+ * ping on the connection that we opened. So if our probes are answered only over TCP, there are two possible causes. If
+ * others still probe us, UDP is blocked. If nobody probes us at all, our advertised address is wrong.
  */
 export class Reachability {
   readonly #unprobedMs: number;
@@ -52,7 +52,7 @@ export class Reachability {
     return this.#heardMs === undefined || this.#state === 'tcpOnly' ? 0 : this.#timers.nowMs - this.#heardMs;
   }
 
-  /** True while the last probes were answered only over TCP, but we have not drawn a conclusion from that yet. */
+  /** True while our latest probes were answered only over TCP, but the state has not left 'reachable' yet. */
   get isInDoubt(): boolean {
     return this.#streamAcks > 0 && this.#state === 'reachable';
   }

@@ -12,7 +12,7 @@ const NOT_MEMBER = 'notMember';
 /** Upper bounds of the buckets of the round-trip histogram. One more bucket counts all longer round trips. */
 export const ROUND_TRIP_BOUNDS_MS: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500];
 
-/** Bytes of packets, and of the streams that this member opened. */
+/** Bytes exchanged with one other zone, in packets and in the streams that this member opened. */
 export interface ZoneBytes {
   /** To that zone. */
   sent: number;
@@ -39,8 +39,8 @@ export interface EngineStats {
    */
   readonly rejected: Record<string, number>;
   /**
-   * Messages of unknown type inside compounds, and entries of a push/pull with a field outside its limits.
-   * Only these parts were skipped.
+   * Parts that were skipped while the rest of their message was used: compound parts of an unknown type, and push/pull
+   * entries with a field outside its limits.
    */
   skippedParts: number;
   /** Events about members, this node included, by the name of the event. */
@@ -56,18 +56,15 @@ export interface EngineStats {
   probesAckedByStream: number;
   /** Probes that ended in an accusation of the member. */
   probesFailed: number;
-  /**
-   * Round-trip times of directly answered probes: a counter for each group of ROUND_TRIP_BOUNDS_MS, and the
-   * sum.
-   */
+  /** Round-trip times of directly answered probes: a counter per bucket of ROUND_TRIP_BOUNDS_MS, and their sum. */
   readonly roundTrips: { readonly counts: number[]; sumMs: number };
-  /** Probes of members that left or died in the meantime. They are neither successful nor failed. */
+  /** Probes whose target left or died while the probe ran. They count as neither successful nor failed. */
   probesMoot: number;
-  /** Probes without an answer that were blamed on this node itself (protocol §24.2). */
+  /** Unanswered probes for which this node blamed itself instead of suspecting the target (protocol §24.2). */
   probesDoubted: number;
   /**
-   * Protocol periods in which most unverified members did not answer, which suggests that somebody announces fake
-   * members.
+   * Protocol periods in which most unverified members (see UnverifiedMembers) did not answer. That suggests that
+   * somebody announces fake members.
    */
   waryPeriods: number;
   /** Periodic work that was skipped because timers were late. */
@@ -88,8 +85,8 @@ export interface EngineStats {
   /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
   /**
-   * Requests that we did not answer, because their datagram had already caused as many answers as it may (ANSWERS_MAX,
-   * ANSWER_RATIO).
+   * Requests that we did not answer, because the datagram that carried them had used up its budget of answers
+   * (ANSWERS_MAX packets, or ANSWER_RATIO times its own size).
    */
   answersRefused: number;
   /**
@@ -97,10 +94,11 @@ export interface EngineStats {
    * exchange.
    */
   zoneNewsHeld: number;
-  /** What went to the other zones and came from there, by name of the zone. */
+  /** Bytes sent to and received from each other zone, by the zone's name. */
   readonly zoneBytes: Record<string, ZoneBytes>;
   /**
-   * Ignored accusations: the accuser is not in the zone of the accused member, or too many wait for a check.
+   * Accusations that were ignored, because the accuser is not in the accused member's zone, or because too many
+   * accusations were already waiting to be checked.
    */
   accusationsRefused: number;
   /** Acks and nacks with a sequence number for which nobody waits. */
@@ -122,7 +120,7 @@ export interface EngineStats {
   membersCrashed: number;
   /** Pings to failed members, to find those that are back. */
   rejoinPings: number;
-  /** Accusations by others that were checked before they counted. */
+  /** Accusations by other members that this node checked, by pinging the accused, before it applied them. */
   accusationsChecked: number;
   /** Those among `accusationsChecked` in which the accused member answered. */
   accusationsAnswered: number;
@@ -159,7 +157,7 @@ export interface EngineStats {
   ringProbesAcked: number;
   /** Ring probes that failed. */
   ringProbesFailed: number;
-  /** Ring probes without an answer that were blamed on this node itself. */
+  /** Unanswered ring probes for which this node blamed itself instead of suspecting the target. */
   ringProbesDoubted: number;
   /** Heartbeats sent to the predecessor on the ring. */
   ringBeatsSent: number;
@@ -169,7 +167,7 @@ export interface EngineStats {
   urgentPackets: number;
   /** Messages delivered to layers. */
   layerMessagesReceived: number;
-  /** Messages for layers from a sender that is not a member, or beyond the layer's limits. */
+  /** Messages for layers that were dropped, because the sender is not a member or they exceed the layer's limits. */
   layerMessagesRefused: number;
   /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;
@@ -179,9 +177,9 @@ export interface EngineStats {
   averagesRefused: number;
   /** @deprecated The messages of maps among `layerMessagesReceived`. */
   stateMessagesReceived: number;
-  /** @deprecated Always 0: a full inbox is handled at once, and no datagram is dropped for it. */
+  /** @deprecated Always 0: a full inbox is processed at once, so it never causes a datagram to be dropped. */
   inboxFull: number;
-  /** Messages that layers wanted to send as answers, beyond their limits. */
+  /** Answers that a layer tried to send, but that were dropped because they exceeded the layer's limits. */
   layerAnswersRefused: number;
   /** Layers that were stopped because they threw or took too long. */
   layersStopped: number;

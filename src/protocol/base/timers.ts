@@ -76,7 +76,10 @@ export interface Timer {
   readonly token: number;
 }
 
-/** A token has the timer's place (its row in #rows) in its low bits, and a running number in its high bits. */
+/**
+ * A token identifies a timer. Its low bits hold the timer's place (the index of its row in Timers.#rows), and its high
+ * bits hold a running number.
+ */
 const PLACES_MAX = 2 ** 21;
 const MADE_MAX = 2 ** 32;
 

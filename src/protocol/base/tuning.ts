@@ -38,7 +38,10 @@ export const TUNING = {
   awarenessMaxMultiplier: { default: 8, min: 1, max: 32 },
   /** Shortest time for a suspected member to answer: this x log10(members) x `probeIntervalMs`. */
   suspicionMult: { default: 4, min: 1, max: 1000 },
-  /** Longest time: this x the shortest. Each additional accuser shortens the time. */
+  /**
+   * Longest time for a suspected member to answer: this x the shortest time (see `suspicionMult`). Each additional
+   * accuser shortens the time.
+   */
   suspicionMaxTimeoutMult: { default: 6, min: 1, max: 1000 },
   /**
    * Above 0, phi accrual finds failures instead of SWIM's probes. A member is declared dead when the
@@ -50,11 +53,11 @@ export const TUNING = {
   /** Fanout: members that get updates in each round. 0 = none. */
   gossipNodes: { default: 3, min: 0, max: 64 },
   /**
-   * Dead members still get updates for this long, so that one that is alive can refute. Then they are
-   * forgotten, unless `keepGoneMs` is longer.
+   * Dead members still get updates for this long, so that a member that was wrongly declared dead can refute. Then they
+   * are forgotten, unless `keepGoneMs` is longer.
    */
   gossipToTheDeadMs: { default: 30_000, min: 0, max: 0x7fffffff },
-  /** Members that have failed or left stay in the list for this long, for operators. */
+  /** Members that have failed or left stay in the member list for this long, so that operators can see them. */
   keepGoneMs: { default: 0, min: 0, max: 0x7fffffff },
   /** Each member gossips an update this x log10(members) times, and at least ln(members) + 7 times. */
   retransmitMult: { default: 4, min: 1, max: 1000 },

@@ -114,8 +114,8 @@ export interface StreamRequest {
   readonly id: number;
   readonly to: Address;
   /**
-   * The bytes to write. They are made when this (or `pack`) is first read, so read it only when the
-   * connection is open.
+   * The bytes to write. They are encoded when this property (or `pack`) is first read. Read it only once the connection
+   * is open, so that a failed connection costs no encoding.
    */
   readonly bytes: Uint8Array;
   /**
@@ -158,16 +158,16 @@ export interface WatchTarget {
 }
 
 /**
- * What to write next on a stream; `bytes` may be empty. With `more`, read one more message and pass it to the
- * same handler; it may never come. Otherwise close the stream.
+ * What the driver should write next on a stream; `bytes` may be empty. If `more` is true, the driver then reads one
+ * more message, which may never come, and passes it to the same handler. Otherwise it closes the stream.
  */
 export interface StreamAnswer {
   readonly bytes: Uint8Array;
   /** The state to write, as in StreamRequest.state. */
   readonly state?: WantedState | undefined;
   /**
-   * Set, for a driver that may defer work, when the answer is not ready yet. Call it in a later turn. It returns the
-   * answer, or another `rest`.
+   * Set when the answer is not ready yet, which happens only if the driver has passed `mayDefer`. Call this function in
+   * a later turn. It returns the finished answer, or an answer with another `rest`.
    */
   readonly rest?: (nowMs: number) => StreamAnswer;
   readonly more: boolean;

@@ -10,8 +10,8 @@ import { isLateOnRing } from './timing.ts';
 import { CHECK, type EventOf } from './transitions.ts';
 
 /**
- * The maximum number of concurrent checks. It is limited because packets to addresses at which no host answers fill the
- * socket's send buffer.
+ * The maximum number of concurrent checks. A check often pings a host that is down, and packets to such a host stay in
+ * the socket's send buffer. Too many checks would fill that buffer.
  */
 export const ACCUSATION_CHECKS_MAX = 64;
 /**
@@ -76,9 +76,10 @@ export class AccusationChecks {
   }
 
   /**
-   * Adds an accusation. Call start() after the last one that came with it. A suspicion always gets its own check
-   * instead of being sampled. Nobody has confirmed it, so the silence of other members in the same batch is no evidence
-   * for it.
+   * Queues an accusation for a check. Call start() after adding all accusations that arrived together.
+   *
+   * A suspicion is never checked by sample, but always on its own. Nobody has confirmed it, so the silence of the other
+   * accused members in the batch is no evidence for it.
    */
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
     const isCredible = kind === 'credible';
@@ -145,7 +146,8 @@ export class AccusationChecks {
       for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
         const stands = this.#stands(accusation);
         this.#take(accusation, stands ? 'free place' : 'outdated');
-        // The first accusations in the list form the sample, so insert at a random position.
+        // Only the first accusations of the list are pinged. Insert at a random position, so that they are a random
+        // sample.
         if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
       }
       if (accusations.length === 0) continue;
@@ -178,7 +180,8 @@ export class AccusationChecks {
       pings.push(ping);
       ping.sendAlone('suspect', accusation.incarnation);
     }
-    // Poll only from the second round on, because most wrong accusations are disproved before it.
+    // Send the majority poll only from the second round of pings on, because the first round disproves most wrong
+    // accusations.
     if (check.round > 1) check.poll?.send();
     const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
     const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, config.probeTimeoutMs);

@@ -85,7 +85,7 @@ export class Accusations implements AccusationScreen {
 
   /**
    * True when no other member can reach this node. The node then does not refute accusations, because it would be
-   * declared dead again at once. It resumes refuting as soon as a packet arrives.
+   * declared dead again at once. It refutes them again as soon as it receives a packet.
    */
   #isDeaf(): boolean {
     const { config, reachability, self } = this.#context;

@@ -12,9 +12,10 @@ import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 const PINGS = 3;
 
 /**
- * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). The member has
- * crashed if its host also refuses the connections of indirect probers, and it answers no ping. In any other case the
- * decision is left to the ring probe.
+ * Probes a member after our watch connection to it (an idle TCP connection that closes when its process ends) has
+ * closed, and its host has refused a new one (protocol §24.10). We conclude that the member has crashed if its host
+ * also refuses the connections of indirect probers, and the member answers no ping. In any other case the decision is
+ * left to the ring probe.
  */
 export class CrashProbe extends Ping<ProbeParts> {
   readonly #poll: MajorityPoll | undefined;

@@ -9,7 +9,7 @@ import type { Context } from '../table/context.ts';
 import { PING_BYTES_MAX } from './ping.ts';
 import { followsLoss, heartbeatGraceMs } from './timing.ts';
 
-/** This many punctual heartbeats are enough to erase any earlier lateness from the estimate. */
+/** After this many punctual heartbeats, earlier late ones no longer affect the estimate in `#lateness`. */
 const ON_TIME_MAX = 32;
 
 /** Identifies a ring neighbour by slot and generation, because the slot may be reused for another member. */
@@ -27,7 +27,7 @@ export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
   offload: HeartbeatOffload | undefined;
-  /** The keys with which the offload's datagrams were sealed and opened. */
+  /** The encryption keys that were current when we gave the offload its heartbeat datagrams. */
   #keys: readonly Uint8Array[] | undefined;
   #own: (Neighbour & { readonly ext: number }) | undefined;
   /** A hash of the digests in our heartbeat, to detect when they change. */
@@ -45,7 +45,7 @@ export class Heartbeats {
   /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
   #heardFrom: Neighbour | undefined;
-  /** How late heartbeats usually are. We wait longer when they often are. */
+  /** An estimate of how late the successor's heartbeats usually are. A higher estimate lengthens our timeout. */
   readonly #lateness = new RoundTrips();
 
   constructor(context: Context, outbox: Outbox) {
@@ -55,7 +55,7 @@ export class Heartbeats {
     this.#keys = context.config.keyring?.keys;
   }
 
-  /** True when the offload's datagrams no longer fit our capability flags or our keys. */
+  /** True when our capability flags or encryption keys have changed since the offload got its datagrams. */
   get isOutdated(): boolean {
     if (!this.#context.self.isFast) return false;
     const { config, self } = this.#context;
@@ -76,8 +76,8 @@ export class Heartbeats {
     // Resending the same encrypted datagram is not a nonce reuse, because the plaintext is the same.
     const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
-    // Keep the heartbeat's phase when only the digest has changed. The digests of all members change at the same
-    // moment, so resetting the phase would synchronize their heartbeats.
+    // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
+    // members change at the same moment, so restarting the schedule would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
   }
 
@@ -125,13 +125,14 @@ export class Heartbeats {
     return this.#isTaken && this.offload?.isListening === true;
   }
 
-  /** Accounts for what the offload has sent and received since the last call. */
+  /** Adds to the statistics the heartbeats that the offload has sent and received since the last call. */
   count(): void {
     if (this.offload === undefined) return;
     const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.offload;
     if (this.offload.moveFinished(stats)) reachability.onPinged();
-    // Keep the differences as int32: after one double, V8 would box these counters in the statistics of every engine.
+    // `| 0` keeps the differences int32. If a counter in `stats` held a double even once, V8 would box that field in
+    // the statistics of every engine.
     const newSent = (sent - this.#sent) | 0;
     const newTaken = (taken - this.#taken) | 0;
     this.#sent = sent;

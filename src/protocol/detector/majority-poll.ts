@@ -86,7 +86,7 @@ export class MajorityPoll {
   readonly #silent = new Map<number, Ping>();
   readonly #isThorough: boolean;
   #attempts = 0;
-  /** When the last answer came, and until when we wait for further late answers. */
+  /** When the last answer came, and until when send() waits for further late answers before it asks again. */
   answeredMs = LONG_AGO_MS;
   #awaitedMs = LONG_AGO_MS;
   #ackEndMs: number | undefined;
@@ -117,7 +117,7 @@ export class MajorityPoll {
     return 2 * (this.#asked.length - this.#silent.size) - Math.round(this.#asked.length * this.#weight);
   }
 
-  /** For how much longer a won poll waits for an indirect ack, ms. */
+  /** How much longer a poll that is won stays open, in case a prober still forwards an ack of the accused, ms. */
   get indirectAckMs(): number {
     return this.isWon ? Math.max(0, (this.#ackEndMs ?? 0) - this.#port.context.timers.nowMs) : 0;
   }

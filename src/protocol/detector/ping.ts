@@ -98,8 +98,8 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
   }
 
   /**
-   * Sends the ping without gossip. With `belief` it carries our view of the target's status, so that the target can
-   * send a refutation together with its ack.
+   * Sends the ping without piggybacked gossip. With `belief`, the packet also carries a suspect or alive message about
+   * the target, which shows the target how we list it. The target can then send a refutation with its ack.
    */
   sendAlone(belief?: 'suspect' | 'alive', incarnation = this.incarnation): void {
     const { context, outbox } = this.port;

@@ -41,14 +41,17 @@ export function policyOf(context: Context, slot: number): SuspicionPolicy {
   return areBothFast(context, slot) && context.scope.isNear(slot) ? RING : SWIM;
 }
 
-/** How much longer than usual a member may take to refute, ms: for its announced pauses, and for distance. */
+/**
+ * The extra time that a member gets to refute, ms. It allows for the process pauses that the member has announced, and
+ * for long round trips (see FarthestMember).
+ */
 export function allowanceMs({ farthest, members }: Context, slot: number): number {
   return (PAUSE_ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0) + farthest.allowanceMs(slot);
 }
 
 /**
- * How long an indirect prober waits for the ack of a member before it sends its nack, ms. The slot is -1 for an unknown
- * one.
+ * How long an indirect prober waits for the target's ack before it sends a nack, ms. `slot` is the target's slot, or -1
+ * when the target is not a known member.
  */
 export function indirectNackMs(context: Context, slot: number): number {
   return nackDelayMs(

@@ -7,7 +7,7 @@ import { Ping } from './ping.ts';
 import { confirmingMs, confirmingStepMs, isLateOnRing, lateProbersMs, ringProbeMs, streamPingMs } from './timing.ts';
 import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
 
-/** This many other members must confirm a silence or a refused connection. */
+/** The number of other members that must confirm that a member is silent, or that its host refuses connections. */
 export const NACKS_NEEDED = 2;
 
 type Event = EventOf<typeof RING_PROBE>;
@@ -135,7 +135,7 @@ export class RingProbe extends Ping<ProbeParts> {
     }
   }
 
-  /** The event that ends a stage without an ack. The first condition that applies wins. */
+  /** Chooses the state machine event that ends a stage in which we got no direct ack. The first match wins. */
   #evidence(nowMs: number): Event {
     if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
     // In a cluster of two there is no indirect prober to ask, so the silence counts as corroborated.
@@ -174,8 +174,8 @@ export class RingProbe extends Ping<ProbeParts> {
     const { config, kernels, members, scope } = this.port.context;
     const known = this.#ring.lastProber;
     if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaProber(known, false);
-    // Ask twice as many indirect probers after an unanswered attempt or a skip, because many probers may have failed
-    // too.
+    // Ask twice as many indirect probers if an earlier attempt went unanswered, or if the ring has skipped this member.
+    // In both cases many of the probers may have failed too.
     const count = (this.#probersAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
     const picked = scope.sample(nowMs, count, PICK.alive | PICK.heardFirst, 0, this.slot);
     for (const prober of pickedSlots(kernels.table, picked)) {

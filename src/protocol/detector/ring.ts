@@ -13,7 +13,7 @@ import type { ProbeParts } from './parts.ts';
 import { RingProbe } from './ring-probe.ts';
 import { AWAITS_LIST_MS } from './timing.ts';
 
-/** Maximum number of successors that are probed one after the other without a pause, when each turns out to be dead. */
+/** When a successor turns out to be dead, the next one is probed at once. This limits how many are probed in a row. */
 const SUCCESSORS_MAX = 8;
 /** This many consecutive indirect acks show that the direct path to the successor is broken. */
 const FORWARDED_MAX = 10;
@@ -29,7 +29,7 @@ export class Ring {
   readonly heartbeats: Heartbeats;
   /** The last indirect prober that got an ack from a member that did not answer us. The next probe asks it first. */
   lastProber: number | undefined;
-  /** The last probe that ended without an ack, and the last that only a stream answered. */
+  /** The last probe that ended without an ack, and the last probe that was answered only over a stream. */
   #unanswered: RingProbe | undefined;
   #tcpOnly: RingProbe | undefined;
   readonly #parts: ProbeParts;
@@ -38,7 +38,7 @@ export class Ring {
   /** We watch the successor; the predecessor watches us. */
   #successor = NOBODY;
   #predecessor = NOBODY;
-  /** True when the neighbours have to be searched for among all members. */
+  /** True when our two neighbours are unknown, so that finding them takes a scan of all members. */
   #isStale = true;
   #isAsleep = false;
   /** When we last knew that the successor was alive. */
@@ -154,7 +154,10 @@ export class Ring {
     awareness.apply(-1);
   }
 
-  /** Called when a datagram contained only a heartbeat of this member. The offload can then consume its repeats. */
+  /**
+   * Called when a datagram contained nothing but a heartbeat of this member. If the member is our successor, the
+   * heartbeat offload then handles identical datagrams without the engine.
+   */
   expectRepeats(nowMs: number, slot: number, from: Address, heartbeat: Heartbeat): void {
     if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, heartbeat);
   }
@@ -224,7 +227,10 @@ export class Ring {
       this.#scheduleNext(nowMs);
   }
 
-  /** Call this when the heartbeats that we expect change, or when ours get another receiver or other content. */
+  /**
+   * Discards the cached heartbeats. Call this when we expect different heartbeats from now on, or when the receiver or
+   * the content of our own heartbeat changes.
+   */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
     // The offload stops watching the successor here, so our own timer must now detect a missing heartbeat.
@@ -302,7 +308,10 @@ export class Ring {
     this.#tickToken = timers.schedule(ms, TIMER.ringTick, 0);
   }
 
-  /** True when the ring runs no timers, because we are alone or do not know who our neighbours are. */
+  /**
+   * Stops the ring's timers and returns true if we are alone, or still wait for the join list that names our
+   * neighbours.
+   */
   #sleeps(nowMs: number): boolean {
     if (this.#hasWork(nowMs)) return false;
     this.#isAsleep = true;

@@ -14,11 +14,11 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
 /**
- * An idle member skips most protocol periods (see ProbePace). Of the periods that it does run, one in this many probes
- * a random member.
+ * While nothing happens, this node is idle and skips most protocol periods (see ProbePace). Of the periods that it does
+ * run, one in this many probes a random member.
  */
 const IDLE_PROBE_PERIODS = 4;
-/** A member that is not idle also probes its predecessor on the ring, once in this many periods. */
+/** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
 export const PROOF_PERIODS = 8;
 
 /**
@@ -34,7 +34,7 @@ export class RoundRobin {
   readonly #shedding: Shedding;
   #idlePeriods = 0;
   #periods = 0;
-  /** When we last noticed new packets, and how many had arrived until then. */
+  /** When silenceMs() last saw `stats.packetsReceived` change, and the value of that counter at the time. */
   #heardMs = LONG_AGO_MS;
   #packetsThen = 0;
 
@@ -68,9 +68,10 @@ export class RoundRobin {
       // Let nextProbe() take enough steps to skip each member that is already being probed, and to wrap around at the
       // end of the probe list. Otherwise a cluster of two would probe only in every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Occasionally probe our predecessor, so that its failure detection does not depend on heartbeats alone. Its
-      // heartbeats go only to its own predecessor, which may be faulty. Also, an on-path attacker can replay the
-      // heartbeats of a dead member, but cannot answer a ping with a new sequence number.
+      // Occasionally probe our predecessor, so that detecting its failure does not depend on heartbeats alone. There
+      // are two reasons. It sends its heartbeats to only one member (its own predecessor), and that member may be
+      // faulty. Also, an on-path attacker can replay the heartbeats of a dead member, but cannot answer a ping with a
+      // new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }

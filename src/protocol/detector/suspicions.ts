@@ -31,7 +31,10 @@ export class Suspicions implements SuspicionTimers {
   readonly #direct: DirectUpdates;
   readonly #checks: AccusationChecks;
   readonly #polls: MajorityPolls;
-  /** Carries the poll from accuse() to start(), which is called through the member table. */
+  /**
+   * Passes the poll from accuse() to start(). It cannot be an argument, because accuse() reaches start() only
+   * indirectly, through the change that it makes to the member table.
+   */
   #nextPoll: MajorityPoll | undefined;
   readonly #returns = new RecentCount();
   #dampedUntilMs = LONG_AGO_MS;
@@ -141,7 +144,8 @@ export class Suspicions implements SuspicionTimers {
     if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, running);
     else {
       this.#check(nowMs, running);
-      // Check again later: an unconfirmed suspicion lasts long enough for the suspect to return unnoticed.
+      // Schedule another check. A suspicion that nobody confirms lasts a long time, and the suspect may become
+      // reachable again during it.
       this.#stepIn(nowMs, suspicion.minMs, running);
     }
   }
@@ -213,8 +217,8 @@ export class Suspicions implements SuspicionTimers {
   }
 
   /**
-   * True when the suspicion should wait for more votes. Under overload votes are late, and every member would have to
-   * check an unconfirmed declaration.
+   * True when the suspicion should wait for more votes in its majority poll, because overload is delaying them. Without
+   * the majority our dead declaration would be unconfirmed, and every member would have to check it.
    */
   #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     if (!poll?.isUndecided) return false;

@@ -20,8 +20,8 @@ export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
   Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
 
 /**
- * True when a heartbeat is so late that the previous one must have been lost. It then says nothing about the usual
- * lateness.
+ * True when a heartbeat is late by almost a whole interval. The expected heartbeat must then have been lost, and this
+ * is the next one, so its delay says nothing about the usual lateness.
  */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
@@ -40,8 +40,8 @@ export const AWAITS_LIST_MS = 2000;
 export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
 
 /**
- * The extra time for a probe whose timer was late. The indirect probers still need their full time, and we will read
- * their answers late too.
+ * The extra time that a probe gets when its timer fired late. We ask the indirect probers late, but they still need
+ * their full time, and we will probably read their answers late too.
  */
 export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
@@ -68,8 +68,8 @@ export const corroboratedMs = (config: Config): number => config.fastSuspicionMs
 export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
 
 /**
- * How long a won poll stays open after most probers have answered. A prober sends its nack early, and may still forward
- * an ack afterwards.
+ * How long a majority poll stays open after it is won. A prober sends its nack early, and may still forward an ack of
+ * the accused afterwards.
  */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
@@ -88,7 +88,10 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
-/** Failed members count as part of the cluster for this long: they may be the other side of a partition. */
+/**
+ * For this long, failed members still count towards the cluster size of which a poll needs a majority. They may be
+ * alive on the other side of a partition.
+ */
 export const SIZE_KEPT_MS = 3_600_000;
 
 /**
@@ -103,7 +106,7 @@ export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
  */
 export const DAMPED_MS = 10_000;
 
-/** While flap damping is on, a suspicion is longer by this time, and a check lasts this long. */
+/** While flap damping is on, this time is added to a suspicion, and is also the duration of an accusation check. */
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
@@ -137,5 +140,8 @@ export function pauseLevel(pauseMs: number): number {
   return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;
 }
 
-/** How long a pause is announced. A pause within an hour of the previous one is likely to be followed by more. */
+/**
+ * How long this node keeps announcing a pause of its process: an hour if the previous pause was less than an hour ago,
+ * because more are then likely, and otherwise five minutes.
+ */
 export const pauseKeptMs = (sinceLastMs: number): number => (sinceLastMs < 3_600_000 ? 3_600_000 : 300_000);

@@ -1,5 +1,6 @@
-// The state machines of the failure detector (docs/internals/fast-detection.md, which is drawn from these tables).
-// Every change of a stage goes through StateMachine.transition(), and the simulator must take every row.
+// The state machines of the failure detector. The diagrams in docs/internals/fast-detection.md are drawn from these
+// tables. Every change of a stage goes through StateMachine.transition(), and the simulator tests must exercise every
+// row.
 import { assert } from '../../util/assert.ts';
 
 /** A wildcard for the source stage of a transition. It matches every stage that is not final. */
@@ -27,7 +28,7 @@ export class StateMachine<Stage extends string, Event extends string> {
     return !this.transitions.some(({ from }) => from === stage);
   }
 
-  /** Returns the next stage. The event must be possible in this one. */
+  /** Returns the stage that follows `stage` after `event`. The table must have a row for this pair. */
   transition(stage: Stage, event: Event): Stage {
     const row = this.transitions.find((one) => one.event === event && (one.from === stage || one.from === ANY));
     if (row === undefined || this.isFinal(stage)) assert(false, `a ${this.name} in stage ${stage} takes ${event}`);
@@ -47,14 +48,14 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   // Our timer is late, so the ack probably is too. Indirect probes would cost 17 packets instead of 2, and the ring
   // watches the member anyway.
   ['direct', 'overload', 'inconclusive'],
-  // The ack may be unread. The probe is deferred only once, or an overloaded member would never decide.
+  // The ack may be waiting unread in our socket. Defer only once, or an overloaded member would never decide.
   ['indirect', 'late timer', 'deferred'],
   ['deferred', 'silence', 'suspect'],
   ['indirect', 'silence', 'suspect'],
   // Run a ring probe before suspecting. A suspicion on the ring leaves little time to refute, and three nacks are too
   // few to show that nobody can reach the member.
   [ANY, 'nack', 'ring probe'],
-  // Not even a nack has come, although other packets do: our own are probably being lost.
+  // No prober has sent even a nack, although other packets reach us. Our outgoing packets are probably being lost.
   [ANY, 'no nack', 'inconclusive'],
   [ANY, 'ack', 'alive'],
   [ANY, 'outdated', 'dropped'],
@@ -80,7 +81,7 @@ export const RING_PROBE = new StateMachine('ring probe', [
   ['repeated', 'no nack', 'inconclusive'],
   ['repeated', 'heartbeats', 'stream'],
   ['confirming', 'silence', 'suspect'],
-  // The probe began among two members. A third has joined since, and has not answered either.
+  // The probe began in a cluster of two, which has no probers. A third member has joined since, but sent no nack.
   ['confirming', 'no nack', 'inconclusive'],
   ['confirming', 'heartbeats', 'stream'],
   ['confirming', 'indirect ack', 'alive'],
@@ -98,7 +99,10 @@ export const CRASH_PROBE = new StateMachine('crash probe', [
   ['pinging', 'outdated', 'dropped'],
 ]);
 
-/** A suspicion, ours or another member's (protocol §12). Ours is verified at once, because our probe has failed. */
+/**
+ * A suspicion, ours or another member's (protocol §12). It is 'verified' once we have failed to reach the suspect
+ * ourselves. Our own suspicion is verified at once, because it follows a failed probe.
+ */
 export const SUSPICION = new StateMachine('suspicion', [
   // An accuser that is cut off sees every member as failed, so we ping the suspect ourselves.
   ['unverified', 'silence', 'verified'],
@@ -106,7 +110,8 @@ export const SUSPICION = new StateMachine('suspicion', [
   ['unverified', 'timeout', 'unverified'],
   // A suspect that runs memberlist is declared dead without a check, as memberlist does.
   ['unverified', 'plain timeout', 'dead'],
-  // A prober has heard the suspect. Only the suspect can end a suspicion, so the prober passes it on.
+  // A prober has got an ack from the suspect. Only the suspect's own refutation can end a suspicion, so the stage stays
+  // the same, and the prober passes the suspicion on to the suspect.
   ['verified', 'indirect ack', 'verified'],
   // Refutations or votes may be unread, or on their way.
   ['verified', 'deferral', 'verified'],
@@ -116,7 +121,7 @@ export const SUSPICION = new StateMachine('suspicion', [
   [ANY, 'update', 'closed'],
 ]);
 
-/** The majority poll that lets others believe a dead declaration without a check (protocol §12.5). */
+/** The majority poll. If the accuser wins it, others accept its dead declaration without a check (protocol §12.5). */
 export const POLL = new StateMachine('majority poll', [
   ['open', 'majority', 'won'],
   ['open', 'indirect ack', 'acked'],

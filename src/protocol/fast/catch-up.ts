@@ -26,8 +26,8 @@ export class RecentDeaths {
   }
 
   /**
-   * Returns the time from which deaths count as recent. It covers the last RECENT_MS, and the whole of a mass failure
-   * that is still going on.
+   * Returns the time from which deaths count as recent: RECENT_MS ago, or the start of a mass failure that is still
+   * going on, whichever is earlier.
    */
   sinceMs(nowMs: number): number {
     return Math.min(nowMs - RECENT_MS, nowMs - this.#lastMs > COUNTED_MS ? nowMs : this.#firstMs - COUNTED_MS);
@@ -51,7 +51,7 @@ export class CatchUp {
     this.#sinceMs = sinceMs;
   }
 
-  /** Sends the next deaths to these members. Returns true when they were the last ones. */
+  /** Sends the next batch of recent deaths to these members. Returns true when no deaths remain to be sent. */
   send(receivers: readonly number[]): boolean {
     const { members, stats } = this.#context;
     const batch = new UpdateBatch();

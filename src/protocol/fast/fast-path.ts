@@ -26,9 +26,9 @@ export interface FastPathParts {
 }
 
 /**
- * Decides how the fast profile spreads an update: in two hops, or in a list of joins. Only the member where the update
- * originates also gossips it, which costs a few packets at any cluster size. What a member misses is repaired on the
- * ring (RingRepair).
+ * Decides how the fast profile spreads an update: in two hops through the slice leaders (TwoHop), or in a list of joins
+ * (JoinLists). Only the member where the update originates also gossips it, which costs a few packets at any cluster
+ * size. A member that misses an update gets it from a ring neighbour (RingRepair).
  */
 export class FastPath implements UrgentPath {
   readonly leaders: SliceLeaders;
@@ -85,7 +85,7 @@ export class FastPath implements UrgentPath {
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
     const { joinBurst, scope, self } = this.#context;
-    // A relay must forward the join to the other zones, even if others announce it in our zone.
+    // A zone's relay never skips a join: it must forward it to the other zones, even if others announce it in ours.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;
     if (joinBurst.phase(nowMs) === BURST.none) return false;
     this.leaders.update();
@@ -143,7 +143,7 @@ export class FastPath implements UrgentPath {
     return config.urgentNews && this.#joins.isMany(nowMs, scope.memberCount, BURST_JOINS_MIN);
   }
 
-  /** Plans state exchanges for the time after the burst. Receiving a join list plans further exchanges separately. */
+  /** Plans state exchanges for after the join burst, unless we expect a join list. A list plans its own exchanges. */
   #planExchanges(nowMs: number): void {
     if (nowMs < this.#plannedUntilMs || this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#plannedUntilMs = nowMs + COUNTED_MS;

@@ -21,8 +21,8 @@ const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join postpones the round by this much, ms. A round costs one stream per member, and that work is wasted at
- * hundreds of joins per second, because the list is outdated before the round ends.
+ * Each join postpones the latest start of the next round by this much, ms. At hundreds of joins per second, a list is
+ * outdated before its round ends, so the round's cost of one stream per member would be wasted.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */

@@ -11,7 +11,10 @@ export const UNSETTLED_MS = 1000;
  */
 const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
 
-/** Compares one of our digests with our successor's, and distinguishes a missed change from one that is in flight. */
+/**
+ * Compares one of our digests with our ring successor's. When they differ, it decides whether one side has missed a
+ * change, or the change is merely still in flight.
+ */
 export class Mismatch {
   theirs: number | undefined;
   /** The number of repairs since the two digests were last equal. */
@@ -26,7 +29,7 @@ export class Mismatch {
   #repairedMs = LONG_AGO_MS;
   #pauseMs: number = PAUSE.firstMs;
 
-  /** Returns true when our digest differs from theirs. `lateMs` is how late this member's timers are. */
+  /** Returns true when our digest differs from the successor's. `lateMs` is how late our timers are firing. */
   compare(nowMs: number, lateMs: number, ours: number): boolean {
     if (ours !== this.#ours) this.#settledMs = nowMs + lateMs;
     this.#ours = ours;

@@ -18,9 +18,12 @@ import type { SliceLeaders } from './slice-leaders.ts';
 export const SETTLE_MS = 50;
 /** Changes that are at most this old are repaired with packets, ms. */
 const RECENT_MS = 2000;
-/** The number of repair attempts with packets before we fall back to a state exchange. */
+/** The number of times that we try to repair a difference with packets, before we fall back to a state exchange. */
 const PACKET_ATTEMPTS = 2;
-/** How long a state exchange waits during a join burst, ms, because a join list is probably on its way. */
+/**
+ * During a join burst, a repair by state exchange is postponed by this long, ms, because a join list that removes the
+ * difference is probably on its way.
+ */
 const LIST_MS = 2000;
 /** While timers are late, a repair is postponed at most this many times in a row. */
 const SHED_MAX = 40;
@@ -36,10 +39,10 @@ interface RepairParts {
 }
 
 /**
- * Repairs missed changes (protocol §24.9). Heartbeats carry a digest of the members, and a checksum of each map. When
- * our digest differs from our successor's, both members send each other their recent changes. If that does not help,
- * they exchange state. A different checksum is reported to the layers. So members that have missed nothing send
- * nothing.
+ * Repairs missed changes (protocol §24.9). Heartbeats carry a digest of the member list, and a checksum of each map.
+ * When our digest differs from our ring successor's, the two members send each other their recent changes. If that does
+ * not help, they exchange state. When a map's checksum differs, this class only reports it to the layers. While digests
+ * and checksums agree, no repair messages are sent.
  */
 export class RingRepair {
   readonly #parts: RepairParts;
@@ -51,7 +54,7 @@ export class RingRepair {
   /** A new successor that has not sent digests yet. */
   #awaited: { readonly slot: number; untilMs: number } | undefined;
   readonly #list = new Mismatch();
-  /** The number of our refutations at the last state exchange. */
+  /** The value of our refutation counter at the time of the last state exchange. */
   #refutations = 0;
   /** The comparison state of each checksum, by checksum id. */
   #shared: Map<number, Mismatch> | undefined;
@@ -170,8 +173,8 @@ export class RingRepair {
   }
 
   /**
-   * What differs from the successor's last heartbeat: the member list (with id undefined), and checksums (with their
-   * ids).
+   * Lists the comparisons in which we differ from the successor's last heartbeat. The id is that of a checksum, or
+   * undefined for the digest of the member list.
    */
   #differing(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
     const found: [number | undefined, Mismatch][] = [];

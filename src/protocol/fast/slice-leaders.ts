@@ -32,7 +32,7 @@ export class SliceLeaders {
   #bits = -1;
   /** The slots of our slice, of any status. Used only when we lead it, and undefined until needed. */
   #followers: number[] | undefined;
-  /** Number of members at the last search, and how many of them run another profile. */
+  /** Number of members at the last search for our leader, and how many of them do not run the fast profile. */
   #searchedCount = 0;
   #plainCount = 0;
   /**
@@ -58,7 +58,7 @@ export class SliceLeaders {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
   }
 
-  /** True when no living member depended on gossip at the last update(). */
+  /** True when, at the last update(), ring repair covered every living member, so that none depended on gossip. */
   get areAllRepaired(): boolean {
     return this.#legacySlot < 0;
   }
@@ -67,7 +67,7 @@ export class SliceLeaders {
     return this.#context.scope.memberCount > DIRECT_MEMBERS;
   }
 
-  /** Searches for our leader if it is gone or the cluster has grown. */
+  /** Searches for the leader of our slice again, if the known one is gone or the cluster has grown. */
   update(): void {
     const { members, scope } = this.#context;
     const bits = sliceBits(scope.memberCount);
@@ -119,7 +119,10 @@ export class SliceLeaders {
     return slots;
   }
 
-  /** Call this when the member in this slot has changed. Returns true when another member led our slice and is gone. */
+  /**
+   * Call this when the member in this slot has changed. Returns true when the leader of our slice was another member,
+   * and is now gone.
+   */
   onMemberChange(slot: number): boolean {
     const { members } = this.#context;
     if (this.#all !== undefined && members.isUsed(slot))
@@ -151,7 +154,7 @@ export class SliceLeaders {
     this.#countProfiles();
   }
 
-  /** Searches for a member that depends on gossip, and counts those of other profiles. */
+  /** Searches for a member that depends on gossip (#legacySlot), and counts the members without the fast profile. */
   #countProfiles(): void {
     const { members, scope } = this.#context;
     this.#legacySlot = members.slotsEnd - 1;
@@ -214,7 +217,7 @@ export class SliceLeaders {
     return this.#all;
   }
 
-  /** True when no leader is gone. New leaders are noticed by onMemberChange(). */
+  /** True when none of the leaders in `all` is gone. It does not look for new leaders; onMemberChange() does that. */
   #isStillLed(all: readonly Leader[]): boolean {
     const { members } = this.#context;
     for (const { slot, generation } of all) {
@@ -240,7 +243,7 @@ export class SliceLeaders {
     return all;
   }
 
-  /** Makes a member the leader of its slice if it comes before the present one, and then returns true. */
+  /** Makes a member the leader of its slice if its rank is lower than the present leader's. Returns true if it did. */
   #updateLeaders(all: readonly Leader[], bits: number, slot: number): boolean {
     const { members } = this.#context;
     if (members.status(slot) > STATUS.suspect) return false;

@@ -13,12 +13,10 @@ import type { SliceLeaders } from './slice-leaders.ts';
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
 const PAUSE_MAX_MS = 64;
-/** The limit of the pause during a high rate of joins, ms. It is higher, so that packets fill up. */
+/** Replaces PAUSE_MAX_MS while members join at a high rate, ms. The longer pause lets the packets fill up. */
 const BURST_PAUSE_MAX_MS = 160;
 
-/**
- * The pause after a timer that fired `lateMs` late, ms. On a busy machine the pause is longer, so packets get fuller.
- */
+/** The minimum pause after a timer that fired `lateMs` late, ms. So a busy machine sends fewer, fuller packets. */
 export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs);
 
 /**
@@ -47,7 +45,7 @@ export class TwoHop {
   #isWaiting = false;
   #isPaused = false;
   #pauseMs = PAUSE_MS;
-  /** When we lead: the leader of the next slice that we last sent to, -1 = none. */
+  /** Used while we lead a slice: the slot of the next slice's leader at the time we last sent to it, -1 = none. */
   #nextLeader = -1;
   /** The deaths that we still have to resend to our slice, and to the leader of the next slice. */
   #sliceCatchUp: CatchUp | undefined;
@@ -84,7 +82,9 @@ export class TwoHop {
     if (this.#leaders.isLeader) this.#catchUp(nowMs);
   }
 
-  /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
+  /**
+   * Called when we lead a slice. Finds our receivers in advance, so that the search does not delay an urgent update.
+   */
   prepare(): void {
     this.#leaders.findFollowers();
     // If no updates are queued, no leader has died, so the next slice can have a new leader only through a join. That
@@ -112,7 +112,10 @@ export class TwoHop {
     if (!this.#leaders.isLeader) timers.prioritize(ms);
   }
 
-  /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */
+  /**
+   * Resends the recent deaths to our slice if we have just become its leader, and to the leader of the next slice if
+   * that leader is new.
+   */
   #catchUp(nowMs: number): void {
     const next = this.#leaders.nextLeader();
     if (next !== this.#nextLeader && this.#nextLeader >= 0) this.#nextCatchUp = this.#newCatchUp(nowMs);

@@ -25,7 +25,7 @@ export class WatchTargets {
 
   /** Call this when this member's machine has closed our watch connection, and has refused a new one. */
   onRefused(slot: number): void {
-    // There is one watch connection, so an earlier refusal is outdated.
+    // We keep only one watch connection at a time, so a crash probe that an earlier refusal started is outdated.
     for (const probe of this.#parts.investigations.all('crashProbe')) probe.end('outdated');
     new CrashProbe(this.#parts, slot);
   }
@@ -46,7 +46,7 @@ export class WatchTargets {
 
   get current(): WatchTarget | undefined {
     const { config, members } = this.#parts.context;
-    // While the ring searches for its neighbours, the successor is probably the same.
+    // The ring has not found its neighbours again yet. The successor will probably be the same, so keep the target.
     if (!this.#ring.knowsNeighbours) return this.#target;
     const slot = this.#ring.successor;
     if (slot < 0 || config.disableTcpPings) this.#target = undefined;

@@ -18,7 +18,9 @@ const runChange = new ChangeView();
 
 /** Brings updates to the members outside of our Scope. */
 export interface Forwarder {
-  /** Sends the update bytes[start, end) about a member. Only a relay of that member's zone does so. */
+  /**
+   * Forwards the update bytes[start, end) about a member to other zones, if this node is a relay of that member's zone.
+   */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void;
 }
 
@@ -68,7 +70,10 @@ export class Dissemination {
     this.#stage(start, end, slot, 0, route);
   }
 
-  /** Passes on a change from the fast path, unless a later one has replaced it. */
+  /**
+   * Passes on a change that the table has merged without the engine (see FastMergedChanges), unless a later change has
+   * replaced it.
+   */
   relayEntry(entry: JournalEntry, urgency: number): void {
     const { kernels, members, timers, unverified } = this.#context;
     const { slot, status } = entry;
@@ -112,8 +117,8 @@ export class Dissemination {
   }
 
   /**
-   * Announces that we are alive, by default at our present incarnation and address. `token` is reported when
-   * the update was sent.
+   * Announces that we are alive, by default at our present incarnation and address. A `token` other than 0 is reported
+   * as finished when the update has been sent often enough.
    */
   announceSelf(urgency: number, token = 0, incarnation?: number, address?: Address): void {
     const { kernels, members, self } = this.#context;
@@ -205,7 +210,7 @@ export class Dissemination {
     return (route & ROUTE.gossip) !== 0 && !(isRelayed && this.#urgent.isRepaired);
   }
 
-  /** Sends the message that was encoded from queue.open() to `end`. */
+  /** Sends the update that was encoded at [start, end) of the queue's bytes on its routes. `start` is from open(). */
   #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;

@@ -11,8 +11,8 @@ import type { UrgentPath } from './urgent-path.ts';
 const SHED_TICKS_MAX = 20;
 
 /**
- * Sends queued updates to a few random members in each gossip interval (protocol §14.1). Without updates
- * there are no ticks: most members have none most of the time.
+ * Sends queued updates to a few random members in each gossip interval (protocol §14.1). The timer runs only while
+ * updates are queued, because the queue is empty most of the time.
  */
 export class GossipTicks {
   readonly #context: Context;
@@ -23,7 +23,7 @@ export class GossipTicks {
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
-  /** True when the ticks have stopped because we know nobody. Updates may still wait. */
+  /** True when the ticks have stopped because we know no other member. The queue may still hold updates. */
   #isAlone = false;
 
   constructor(context: Context, queue: UpdateQueue, outbox: Outbox, urgent: UrgentPath) {

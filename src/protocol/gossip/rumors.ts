@@ -14,7 +14,10 @@ import { SeenSet } from './seen-set.ts';
 
 const EMPTY = new Uint8Array(0);
 
-/** Broadcasts of programs (protocol §17). Each is delivered once and passed on once. */
+/**
+ * Spreads the broadcasts of programs, called rumors, by gossip (protocol §17). This node delivers each rumor once and
+ * passes it on once.
+ */
 export class Rumors {
   readonly #context: Context;
   readonly #queue: UpdateQueue;
@@ -115,8 +118,8 @@ export class Rumors {
   }
 
   /**
-   * Remembers the messages of one broadcast or batch that arrived by another route. Returns for each whether it is new.
-   * An id has one character for each byte.
+   * Marks as seen a broadcast, or the broadcasts of a batch, that arrived by a route other than gossip. Returns for
+   * each id whether it is new. An id is a string with one character per byte.
    */
   accept(ids: readonly string[], origin: string): boolean[] {
     const { stats } = this.#context;

@@ -13,7 +13,7 @@ export const URGENCY = {
   gonePassedOn: 5,
 } as const;
 
-/** Bits that say where this member sends an update. 0: nowhere, because everybody gets it from others. */
+/** Bits that say where this member sends an update. 0 means nowhere, because other members deliver it to everybody. */
 export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 
 /** Sends each update to every member once, without waiting for gossip. Plain SWIM has no such path (GOSSIP_ONLY). */

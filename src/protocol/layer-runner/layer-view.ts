@@ -27,7 +27,9 @@ export class LayerViews {
     this.#hasTrips = true;
   }
 
-  /** `member` returns the member in a slot, `has` whether it has the layer. */
+  /**
+   * Creates a layer's view. `member` returns the member in a slot, and `has` says whether that member has the layer.
+   */
   viewOf(member: (slot: number) => MemberRef, has: (slot: number) => boolean): LayerView {
     const { updateMemory, members } = this.#context;
     const newsMs = (): number => this.#newsMs();

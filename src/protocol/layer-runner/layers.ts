@@ -21,9 +21,7 @@ const PROGRAM_ID_MIN = 16;
 export const CALL_MS_MAX = 50;
 /** The oversampling factor: how many random members to draw for each one wanted, because not all have the layer. */
 const DRAWS = 3;
-/**
- * This bit in the id byte marks the state of a layer, which goes to mergeRemoteState() and not to receive().
- */
+/** This bit in a message's id byte says that the body is a layer's state, for mergeRemoteState(), not receive(). */
 const STATE_BIT = 0x80;
 const STATE_FLAG = { join: 1, answer: 2 } as const;
 const SECOND_MS = 1000;
@@ -97,7 +95,7 @@ export class Layers {
   readonly #ackReaders: readonly Running[];
   /** True when a program's layer reads acks. Such a layer is also called for acks without a payload. */
   readonly #readsBareAcks: boolean;
-  /** The last change of each member that changed in this turn. */
+  /** For each member that changed in this turn, its latest change, by the member's name. */
   readonly #changed = new Map<string, MemberChange>();
   readonly #wantsChanges: boolean;
   #hasChanged = false;
@@ -178,7 +176,7 @@ export class Layers {
     running.answersLeft = undefined;
   }
 
-  /** True when this layer accepts messages from addresses without a member. */
+  /** True when the layer that this message is for accepts messages from addresses that belong to no known member. */
   takesStrangers(message: Uint8Array): boolean {
     return this.#byId[message[0] ?? STATE_BIT]?.kind.limits.takesStrangers === true;
   }
@@ -581,7 +579,7 @@ function messageOf(id: number, body: Uint8Array): Uint8Array {
   return concatBytes([Uint8Array.of(id), body]);
 }
 
-/** The bytes of an ack that belong to a layer. The search ends at the first invalid part. */
+/** Returns the part of an ack's payload that belongs to layer `id`. The search stops at a malformed part. */
 function partOf(payload: Uint8Array, id: number): Uint8Array {
   for (let at = 0; at + 2 <= payload.length; ) {
     const end = at + 2 + (payload[at + 1] as number);

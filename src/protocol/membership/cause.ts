@@ -9,7 +9,7 @@ export const SOURCE = {
    * our zone.
    */
   zonePackets: 1,
-  /** An exchange in which a few rows differed. We pass them on like those of packets. */
+  /** A state exchange in which only a few rows differed. We pass these rows on as if they had come in packets. */
   exchange: 2,
   /**
    * A join that connects another cluster, or a single new member, with our cluster. Nobody else here knows these
@@ -50,8 +50,8 @@ export interface Cause {
   /** The token to report when the resulting broadcast about ourselves is finished. 0 = none. */
   readonly token: number;
   /**
-   * True when others have confirmed that they do not hear the member either. Then only the suspect is informed, and
-   * everybody else hears of it when the member is declared dead (protocol §24.3).
+   * True when indirect probers have confirmed that the member does not answer them either. We then send the suspicion
+   * only to the suspect. Everybody else learns of the failure from the dead declaration (protocol §24.3).
    */
   readonly isCorroborated: boolean;
   /** EVIDENCE bits of a dead declaration. */

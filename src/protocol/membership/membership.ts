@@ -34,9 +34,11 @@ export interface TableWatcher {
   onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
-  /** Called before a change of so many rows that it is cheaper to scan all members afterwards. */
+  /**
+   * Called before so many rows change that one scan of all members afterwards is cheaper than following each change.
+   */
   beforeBulkChange(): void;
-  /** We have refuted an accusation, so others reach us again. */
+  /** Called when we have refuted an accusation. Receiving it has shown that other members can reach us again. */
   onRefuted(nowMs: number): void;
 }
 
@@ -146,7 +148,8 @@ export class Membership {
       // Anything else that was full must grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
-      // Evict members only for streams, not for packets, which can bring thousands of spoofed members at once.
+      // The table is full. Evict members to make room only for records from a stream. Records from packets must not
+      // cause evictions, because packets can bring thousands of spoofed members at once.
       if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -231,8 +234,8 @@ export class Membership {
   }
 
   /**
-   * Raises our incarnation. We also send the updates about our previous process, so our own incarnation must not be
-   * lower than theirs.
+   * Raises our incarnation to at least that of our previous process. We send updates on behalf of that process too, and
+   * our own updates must not look older than those.
    */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
@@ -289,8 +292,8 @@ export class Membership {
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
     if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
     this.#applyChanges(nowMs, OWN);
-    // The member also gossips these bits, but that update will not be new to us, and we would not forward it. So
-    // forward it to our slice now.
+    // These flags have changed. The member also gossips the change, but by then our table has it, so we would not
+    // forward that update. Forward the change to our slice now instead.
     if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
@@ -300,8 +303,9 @@ export class Membership {
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
-    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too: RoundRobin
-    // probes some of them separately. Nearly all members may be skipped, so allow one full pass over the list.
+    // Skip members that are not in our scope. Also skip unverified members while they flood the table (see
+    // UnverifiedMembers); RoundRobin probes some of them separately. In both cases nearly all members may be skipped,
+    // so allow one full pass over the list.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelySpoofed();
@@ -362,8 +366,8 @@ export class Membership {
   }
 
   /**
-   * Acts on a run of joins among the changes [first, end), and returns its length. Others have announced
-   * these members, so each costs only its event.
+   * Acts on the consecutive joins at the start of the changes [first, end), and returns their number. Others have
+   * announced these members, so we only report an event for each.
    */
   #applyListed(nowMs: number, first: number, end: number, cause: Cause): number {
     const slots = slotsOfRun(this.#context, JOINS, first, end);

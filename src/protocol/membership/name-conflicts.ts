@@ -7,19 +7,19 @@ import type { RecordView } from '../table/record-view.ts';
 export const INCARNATION_MAX = 0xffffffff;
 
 export interface NameConflictWatcher {
-  /** A member knows our name at another address, with this incarnation and STATUS. */
+  /** Another member lists our name at the address `other`, with this incarnation and STATUS. */
   onOwnName(nowMs: number, other: Address, incarnation: number, status: number): void;
   /** A living member is reported at another address, with a higher incarnation. */
   onMoved(nowMs: number, slot: number, other: Address): void;
 }
 
-/** Handles records that have a known name and another address. */
+/** Handles records that have the name of a known member, but a different address. */
 export class NameConflicts {
   watcher: NameConflictWatcher | undefined;
   readonly #context: Context;
   readonly #updates: Dissemination;
   /**
-   * Reports for the watcher. They wait until all changes are applied, because they can cause other changes.
+   * Pending calls to `watcher`. They run only after all changes are applied, because they can cause further changes.
    */
   readonly #reports: ((nowMs: number) => void)[] = [];
 
@@ -40,7 +40,7 @@ export class NameConflicts {
     if (record.number > members.incarnation(slot)) this.#reports.push((now) => this.watcher?.onMoved(now, slot, other));
   }
 
-  /** True when a member sent its state, and in it our name has this status at another address. */
+  /** True when the record is an entry of a member's state that lists our name with this status at another address. */
   isOfOtherProcess(record: RecordView | undefined, status: number): record is RecordView {
     if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
     const { config, self } = this.#context;
@@ -50,8 +50,8 @@ export class NameConflicts {
 
   /** Called when another member reports our name as alive at another address. */
   onContested(record: RecordView, slot: number, urgency: number): void {
-    // Until it is clear who has our name, pass on what the others believe, not our own claim. Our claim would
-    // be a conflict for each of them.
+    // Until it is clear which process owns our name, pass on this record about the other process instead of refuting
+    // it. Every member that lists the other address would treat our refutation as a conflict.
     this.#updates.relayAlive(record, slot, this.#incarnationIn(record), urgency);
     this.report(record, STATUS.alive);
   }

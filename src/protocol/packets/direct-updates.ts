@@ -5,7 +5,10 @@ import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
-/** Maximum number of bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
+/**
+ * Maximum number of bytes of an update, even if a ping is sent with it: four fields of 512 bytes, plus the small
+ * fields.
+ */
 export const UPDATE_BYTES_MAX = 2304;
 /** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const parts = new Uint8Array(UPDATE_BYTES_MAX);
@@ -27,7 +30,10 @@ export class DirectUpdates {
     this.#outbox = outbox;
   }
 
-  /** Notifies a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
+  /**
+   * Notifies the member in `slot` that `from` suspects it, so that it can refute before others hear of the suspicion.
+   * With `to`, the suspicion goes to the member in that slot instead.
+   */
   sendSuspect(slot: number, incarnation: number, from: Uint8Array, to = slot): void {
     const node = this.#context.members.nameBytes(slot);
     this.#notify(to, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
@@ -76,8 +82,8 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends each disputed member (ROW_FLAG.disputed) outside our scope our row about it, so that it can refute (protocol
-   * §19.22). Members in our scope get that row with our next ping.
+   * Sends our row about each disputed member (ROW_FLAG.disputed) in another zone to that member, so that it can refute
+   * the row (protocol §19.22). A disputed member in our own zone gets its row with our next ping.
    */
   askRemoteZones(): void {
     const { members, scope } = this.#context;
@@ -87,9 +93,9 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends our leave directly to some members, at the incarnation that they know. A member that misses this update
-   * notices our absence by probing, and then keeps us as dead, because the status `dead` never changes to `left`
-   * (protocol §9.4). In a small cluster this reaches everybody. In a large one it gives gossip a start.
+   * Sends our leave directly to some members, at the incarnation that they know. In a small cluster this reaches
+   * everybody, and in a large one it gives gossip a head start. Speed matters, because a member that misses the leave
+   * declares us dead after a failed probe, and the status `dead` never changes to `left` (protocol §9.4).
    */
   sayGoodbye(nowMs: number, incarnation: number): void {
     const { kernels, members, scope, self } = this.#context;
@@ -114,7 +120,7 @@ export class DirectUpdates {
 }
 
 /**
- * Maximum number of packets in answer to one datagram. An honest datagram carries one request and gets an ack, or, for
- * an indirect ping, a nack and a late ack.
+ * Maximum number of packets in answer to one datagram. A legitimate datagram carries one request. That causes one ack
+ * or, for an indirect ping, at most a nack and a late ack.
  */
 export const ANSWERS_MAX = 3;

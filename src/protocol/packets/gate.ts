@@ -18,9 +18,7 @@ export const ANSWER_RATIO = 3;
 export interface Asker {
   /** Address for the answer. */
   readonly address: Address;
-  /**
-   * True when the address belongs to a member. Others get only the bare answer, without updates and payload.
-   */
+  /** True when the address belongs to a member. A non-member's answer carries no piggybacked updates and no payload. */
   readonly isMember: boolean;
 }
 

@@ -34,8 +34,9 @@ const EMPTY = new Uint8Array(0);
 const CRC_VERSION = 5;
 
 /**
- * Holds the datagrams to send. The protocol encodes its messages into one buffer. Updates are added later, when the
- * driver polls: all packets of a turn are filled with as few fill() calls as the sections of the queue allow.
+ * Holds the datagrams to send. The protocol encodes its messages into one buffer. Queued updates are piggybacked on
+ * them later, when the driver polls. That way, one fill() call of the broadcast queue serves as many of a turn's
+ * packets as its buffers can hold.
  */
 export class Outbox {
   readonly #context: Context;

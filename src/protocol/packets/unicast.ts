@@ -14,7 +14,7 @@ import { type Outbox, SEND } from './outbox.ts';
 import type { Streams } from './streams.ts';
 
 interface UnicastOptions extends SendOptions {
-  /** The number of payload bytes that are wrapping, and do not come from the program. */
+  /** The number of payload bytes that a layer's wrap() has added to the program's message. */
   readonly wrapping?: number;
 }
 

@@ -17,7 +17,7 @@ export class UpdateQueue {
   readonly #onFinished: (token: number) => void;
   #staged = 0;
   #inTop = 0;
-  /** The codec with the records that caused the current changes. */
+  /** The codec with the records that caused the changes which the member table has just listed. */
   #records: PacketCodec | undefined;
   /**
    * The range [#markedFrom, #markedEnd) of the table's list of changes contains all changes that mark() has marked and
@@ -138,7 +138,7 @@ export class UpdateQueue {
     this.collectFinished();
   }
 
-  /** Reports the tokens that the last call of the queue has finished. */
+  /** Calls `onFinished` with the token of each broadcast that finished during the last call of the queue kernel. */
   collectFinished(): void {
     const { queue } = this.#context.kernels;
     const count = queueCounter(queue, 'finished');

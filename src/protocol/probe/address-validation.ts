@@ -18,7 +18,10 @@ export const VALIDATIONS_MAX = 1024;
 /** The number of pings sent to a newcomer that does not answer. */
 export const VALIDATION_PINGS = 2;
 
-/** Limits table scans for unknown senders to an average of this many rows per received datagram. */
+/**
+ * An unknown sender is looked up by scanning the member table. These scans are rate-limited to an average of this many
+ * rows per received datagram.
+ */
 const ROWS_PER_DATAGRAM = 64;
 
 /**

@@ -19,7 +19,7 @@ const ATTEMPTS = 3;
  * than the member that reported it, and would ignore our updates without the margin.
  */
 const LATER_INCARNATIONS = 8;
-/** When we hear again of the other live process in a name conflict, we probe it only after this delay, ms. */
+/** If another live process has kept our name and is reported again, we probe it again only after this delay, ms. */
 const ASK_AGAIN_MS = 30_000;
 
 /** The state of a claim. */
@@ -28,7 +28,10 @@ const STAGE = {
   settled: 0,
   /** We wait for an answer from the other address. */
   asking: 1,
-  /** Members know our previous process as dead. We announce that it is alive, so that it can leave. */
+  /**
+   * Members list our previous process as dead. We announce it as alive first, because they would ignore the leave of a
+   * dead member.
+   */
   reviving: 2,
   /** We have announced that the previous process has left, and wait until the update has spread. */
   ending: 3,
@@ -65,8 +68,8 @@ export class NameClaim implements Waiting {
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * An earlier address of our name at which nobody answered. If a member still lists us there, we repeat the updates
-   * about our previous process without probing again.
+   * A former address of this member, which we have probed without an answer. If a member still lists us there, we
+   * repeat the updates about our previous process without probing again.
    */
   #empty: Address | undefined;
 

@@ -136,8 +136,8 @@ export class PhiMonitor {
 
   #ping(watch: Watch): void {
     const { members, self, stats } = this.#context;
-    // Release the previous ping. An ack that comes after the next ping does not count, because it would be a late
-    // heartbeat.
+    // Release the sequence number of the previous ping. From now on its ack is ignored, because that ack is too late to
+    // count as a heartbeat.
     if (watch.seqNo !== 0) this.#sequences.release(watch.seqNo);
     watch.seqNo = this.#sequences.allocate(watch);
     stats.probesSent++;

@@ -161,9 +161,9 @@ export class Responder {
   }
 
   /**
-   * Notifies a member that has pinged us while we list it as dead or left, so that it refutes. Either it does not know
-   * its status, or we have missed its refutation. Otherwise only the next state exchange would revive it, up to a
-   * minute later.
+   * Tells a member that has pinged us that we list it as dead or left, so that it refutes. Either it does not know its
+   * status, or we have missed its refutation. Without this notice, only the next state exchange would revive it, up to
+   * a minute later.
    */
   #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
@@ -243,8 +243,8 @@ export class Responder {
   }
 
   /**
-   * Sends a nack at once, because the asker has a wrong address for the member. Otherwise the asker would blame itself
-   * for the silence, and keep the address for ever.
+   * Sends a nack at once, because the asker has a wrong address for the target. Without a nack, the asker would blame
+   * itself for the silence instead of suspecting the target, and would keep the wrong address for ever.
    */
   #denyAddress(record: RecordView, asker: Asker): void {
     const { stats } = this.#context;
@@ -266,7 +266,10 @@ export class Responder {
     this.endIndirectProbe(probe.seqNo);
   }
 
-  /** Sends the nack when most of the probe timeout has passed without an ack, while the requester still counts it. */
+  /**
+   * Sends the nack when most of the probe timeout has passed without an ack. That is early enough to reach the
+   * requester before its probe ends.
+   */
   sendNack(seqNo: number, evidence = 0): void {
     const probe = this.#probes.get(seqNo);
     if (probe === undefined) return;

@@ -26,8 +26,9 @@ import { type MergedRows, SyncRows } from './sync-rows.ts';
  */
 const SKETCH_MEMBERS_MIN = 17;
 /**
- * The smallest number of items that a sketch is sized for. A member that differs counts as one item on each side, and a
- * sketch for fewer than ten members saves nothing.
+ * The smallest number of differing items that a sketch is sized for. (A sketch is a compact summary of a table, from
+ * which the peer can decode the differences; see DeltaSync.) A member whose rows differ counts as two items, one on
+ * each side, so this is ten members. A smaller sketch would save nothing.
  */
 const ITEMS_MIN = 20;
 /**
@@ -39,9 +40,9 @@ const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
 /** Rows in a block of a list of joins. The records of a larger block would not stay in the CPU cache. */
 const LIST_ROWS = 1024;
-/** A table of up to this many members is hashed in one turn: 5 ms without C++. */
+/** A table of up to this many members is hashed in one turn, which takes 5 ms without the native addon. */
 const HASHED_ROWS = 16_384;
-/** The number of rows of a larger table that are hashed in one turn: in the first turn, and at most. */
+/** A larger table is hashed over several turns. These are the rows in the first turn, and the most rows in any turn. */
 const STEP_ROWS = { first: 2048, most: 8192 } as const;
 /** The number of rows hashed per turn when names or metadata are long. Such rows take ten times as long. */
 const LONG_STEP_ROWS = 1024;
@@ -121,8 +122,8 @@ export class DeltaSync {
   readonly #streams: Streams;
   readonly #rows: SyncRows;
   /**
-   * The hash key: the smallest one that we have heard of. So all members end up with the same key and can keep their
-   * hashes. It never leaves the cluster.
+   * The hash key: the smallest one that we have seen in any exchange. All members thus end up with the same key, and
+   * can cache the hashes of their rows. The key is never sent outside the cluster.
    */
   #key: Uint32Array;
   /** Number of items that differed in recent exchanges. */
@@ -135,8 +136,7 @@ export class DeltaSync {
     this.#streams = streams;
     this.#rows = new SyncRows(context, membership, gate);
     this.#key = config.syncKey?.slice() ?? new Uint32Array(0);
-    // Draw random numbers only when they are needed. So the random sequence of an engine without delta push-pull is not
-    // affected.
+    // Draw a random key only when `deltaSync` is on, so that an engine without it keeps the same random sequence.
     if (config.deltaSync && this.#key.length !== 4) this.#key = Uint32Array.from({ length: 4 }, () => prng.next());
   }
 
@@ -270,7 +270,8 @@ export class DeltaSync {
     const found = this.#readSketch(theirs);
     if (found !== undefined) return yield* this.#differing(message, found, theirs.wants, merged);
     const estimate = this.#estimateOf(theirs);
-    // When half of all items differ, a sketch that is large enough costs about as much as the rows that it saves.
+    // Each differing member is an item on both sides, so this tests whether half of all members differ. A sketch for so
+    // many would cost about as much as the rows that it saves.
     const isTooMany = estimate > Math.max(message.items, theirs.items);
     const { digest } = this.#context.kernels.sync;
     if (theirs.cells === 0 || isTooMany || cellsFor(estimate) > digest.cellCapacity)
@@ -329,7 +330,7 @@ export class DeltaSync {
     return matchedSlots(digest, digest.match(names));
   }
 
-  /** Builds a message with all our rows. The peer answers with the rows that are missing from it. */
+  /** Builds a message with all our rows. The peer answers with those of its rows that the message lacks. */
   *#allRows(message: Draft): SlicedTask<SyncMessage> {
     this.#context.stats.syncsWhole++;
     this.#updateEstimate(ITEMS_MIN);

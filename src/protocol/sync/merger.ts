@@ -15,9 +15,9 @@ import { nextNamed, RecordView } from '../table/record-view.ts';
 import { VersionCheck } from './versions.ts';
 
 /**
- * How much work one turn may do. A point is very roughly a microsecond in TypeScript, so a turn stays near
- * one or two milliseconds. Points are counted, not measured, because the engine has no clock and the same
- * input must take the same turns on every machine.
+ * How much work one turn may do, in points. A point is very roughly a microsecond with the TypeScript kernels, so a
+ * turn takes about one or two milliseconds. The work is counted in points instead of timed, because the engine has no
+ * clock, and the same input must be split into the same turns on every machine.
  */
 const TURN_POINTS = 1000;
 /**
@@ -42,7 +42,7 @@ const APPLY_NODES = 160;
  */
 const CALL_BYTES = 256 * 1024;
 const POINT_BYTES = 256;
-/** Extra bytes that are copied in case some node states are longer than average. */
+/** Node states are copied into the codec by their average length. This many extra bytes allow for longer ones. */
 const NODE_BYTES = 1024;
 /**
  * Maximum total bytes of the messages that wait to be merged. Further messages are refused, but the first one is always
@@ -198,7 +198,7 @@ export class Merger {
       if (problem !== undefined) return this.#finish(nowMs, job, left, problem);
       job.isChecked = true;
       this.#membership.expect(job.nodes, job.source);
-      // A short list is still indexed in the codec from the check, so it can be applied directly.
+      // If the list is short, the validation has left all of it indexed in the codec, so it can be applied directly.
       if (job.nodes <= APPLY_NODES && indexed === job.nodes) left -= this.#apply(nowMs, job, job.nodes);
       else {
         job.at = 0;

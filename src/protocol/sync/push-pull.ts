@@ -27,13 +27,13 @@ const NO_BYTES = new Uint8Array(0);
  */
 const EARLY_PERIOD_MS = 1000;
 /**
- * Number of additional exchanges after a join burst: about 2, 6 and 14 periods later, if none
- * of them brings updates.
+ * Number of additional exchanges after a join burst. Unless one of them brings updates, they take place about 2, 6 and
+ * 14 protocol periods after the burst.
  */
 const REPAIR_EXCHANGES = 3;
 /**
- * Number of failed exchanges after a join burst that are repeated at once. When half of the members are gone, one
- * member in a thousand needs more retries.
+ * After a join burst, a failed exchange is retried at once, up to this many times. Even if half of the members are
+ * gone, only one member in a thousand fails that often.
  */
 const RETRIES = 10;
 /**
@@ -67,8 +67,8 @@ export class PushPull {
   #hasCluster = false;
   #tickToken = 0;
   /**
-   * Number of early exchanges since the last join, and the timer of the next one with its time. Token 0: none
-   * is planned.
+   * Number of early exchanges since the last join. The next two fields are the timer token and the due time of the next
+   * early exchange; token 0 means that none is planned.
    */
   #earlyStep = 0;
   #earlyToken = 0;
@@ -350,8 +350,9 @@ export class PushPull {
   }
 
   /**
-   * A newcomer that joins during a join burst gets the other joiners later, in one list (protocol §24.5). A joiner
-   * whose name we already know gets the full state, because it has to see our row for that name.
+   * Chooses the state with which we answer a push/pull. During a join burst a newcomer gets 'crowd': our state without
+   * the other joiners, which follow later in one list (protocol §24.5). A joiner whose name we already know gets the
+   * full state, because it has to see our row for that name.
    */
   #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
     if (!head.join) return 'exchange';
@@ -371,8 +372,8 @@ export class PushPull {
   }
 
   /**
-   * Merges a push/pull message and calls `report`. A large message takes several turns; do not change it
-   * until then. With a problem, nothing of it was applied.
+   * Merges a push/pull message and calls `report`. A large message takes several turns; do not change it until `report`
+   * is called. If `report` gets a problem, no part of the message was applied.
    */
   merge(nowMs: number, message: Uint8Array, from: Address, join: boolean, source: number, report: MergeReport): void {
     if (message[0] === MESSAGE.error) {

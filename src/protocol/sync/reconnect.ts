@@ -12,7 +12,10 @@ import type { PushPull } from './push-pull.ts';
  * because anybody can send these probes.
  */
 export const RECALL_MS = 1000;
-/** A running join blocks the next one for at most this long, ms, because the network may have failed again. */
+/**
+ * Only one join runs at a time, but after this long, ms, another may start anyway. The first one may be stuck, because
+ * the network has failed again.
+ */
 const JOIN_MS = 1000;
 
 /**

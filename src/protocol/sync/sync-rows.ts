@@ -13,18 +13,18 @@ import { KeySet } from './key-set.ts';
 import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
 
 /**
- * If we missed at most this many rows, others may have missed them too, so we pass them on. If we missed more, they are
- * on their way to everybody anyway.
+ * If an exchange brings us at most this many rows, others may have missed them too, so we pass them on. More rows
+ * indicate a bulk change, which is on its way to everybody anyway.
  */
 const FEW_ROWS = 32;
 /** Rows per call of the kernel. */
 const MERGE_ROWS = 64;
 /**
- * Maximum number of changes of the table in one turn. Each causes an event and updates to pass on, about 16 us without
- * C++.
+ * Maximum number of changes of the table in one turn. Each change causes an event and updates to pass on, which takes
+ * about 16 microseconds without the native addon.
  */
 const TURN_CHANGES = 256;
-/** The cost of a row that has no consequences of its own, as a fraction of a change. */
+/** How much a row counts towards TURN_CHANGES when it has no consequences of its own. */
 const ROW_CHANGES = 1 / 16;
 /** Slots that are looked at in one turn. */
 const TURN_SLOTS = 16_384;
@@ -38,7 +38,7 @@ const BLOCK_HEAD_BYTES = 5;
 export interface MergedRows {
   /** Why nothing was applied; undefined when everything was. */
   readonly problem: string | undefined;
-  /** Slots of members in these rows about which we know something newer. The sender should hear it. */
+  /** Slots of the members for which our row is newer than the received one. The sender should get our rows. */
   readonly better: readonly number[];
   /** Slots of all members in these rows. */
   readonly heard: readonly number[];

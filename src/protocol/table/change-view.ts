@@ -2,8 +2,8 @@ import type { MemberTable } from '../../kernels/contract.ts';
 import { CHANGE, NO_RECORD } from '../../kernels/layout.ts';
 
 /**
- * Reads the changes that a call of the member table has listed, one at a time. Like a RecordView it is moved
- * from change to change.
+ * Reads the changes that a call of the member table has listed, one at a time. One view object is repositioned for each
+ * change, as with RecordView.
  */
 export class ChangeView {
   #u8!: Uint8Array;

@@ -3,7 +3,7 @@ import type { TableView } from './table-view.ts';
 
 /** The cap on a measured round trip, ms, so that a member that delays its acks cannot stop failure detection. */
 const ROUND_TRIP_MAX_MS = 1000;
-/** After this many long round trips in a row, distance is the cause, and not a busy moment. */
+/** After this many long round trips in a row, we assume that the member is far away, not just briefly busy. */
 const LASTING_SAMPLES = 8;
 
 /**
@@ -43,7 +43,7 @@ export class FarthestMember {
     return { name: this.#members.name(this.#slot), roundTripMs: this.#confirmedMs };
   }
 
-  /** The round trip to allow for when this member is asked, ms; 0 in a cluster of near members. */
+  /** The round-trip time to add to a timeout for this member's answer, ms. It is 0 when all members are near. */
   allowanceMs(slot: number): number {
     if (this.slot < 0) return 0;
     return slot === this.#slot ? this.#latestMs : this.#confirmedMs;

@@ -28,8 +28,8 @@ export function stringLength({ u32 }: Interner, id: number): number {
 }
 
 /**
- * Keeps the names of members as texts, by id. All engines of a thread share them. An id is reused after its
- * name is gone, so each call compares the bytes.
+ * Caches the names of members as decoded strings, by interner id. All engines of a thread share the cache. The interner
+ * reuses an id after its name is gone, so each lookup compares the cached string with the interned bytes.
  */
 export class NameTexts {
   readonly #names: Interner;
@@ -51,7 +51,10 @@ export class NameTexts {
     return text;
   }
 
-  /** The text of a name in a message. One member often accuses many, so the last name is tried first. */
+  /**
+   * Decodes a name in a message. It first tries the name from the previous call, because consecutive accusations often
+   * have the same accuser.
+   */
   at(bytes: Uint8Array, at: number, length: number): string {
     if (isTextAt(this.#last, bytes, at, length)) return this.#last;
     const id = this.#names.lookupAt(bytes, at, length);
@@ -144,8 +147,8 @@ export class Profiles {
 }
 
 /**
- * Stores a value by id. V8 switches an array to dictionary mode when an index is far beyond its end, but not when its
- * length is set first.
+ * Stores a value at index `id`. The array is lengthened first, because V8 would switch it to the slow dictionary mode
+ * on a write far beyond its end.
  */
 export function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
   if (id > known.length) known.length = id;

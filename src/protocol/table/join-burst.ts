@@ -8,7 +8,10 @@ import type { TableView } from './table-view.ts';
  */
 export const BURST = {
   none: 0,
-  /** Many members join, or just did. Slice leaders and state exchanges spread joins instead of gossip. */
+  /**
+   * Many members are joining, or have just joined. Joins then spread through slice leaders and state exchanges, not by
+   * gossip.
+   */
   settling: 1,
   /** Joins are collected and sent as lists. */
   batched: 2,
@@ -18,7 +21,7 @@ export const BURST = {
   listAwaited: 4,
 } as const;
 
-/** How long members keep discovering the last joiners after a burst, ms. */
+/** How long the phase `settling` lasts after a burst, ms. In this time members still learn of the last joiners. */
 const SETTLING_MS = 10_000;
 /**
  * A member that expects a list starts no state exchange for this long, ms: the longest batching delay plus a margin.

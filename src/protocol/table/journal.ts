@@ -16,7 +16,10 @@ export function journalEnd({ u32 }: MemberTable): number {
   return (u32[TABLE.journalEnd >>> 2] as number) | 0;
 }
 
-/** How many of the last entries were merged on the fast path since the last call. */
+/**
+ * Returns how many journal entries the table has added on the fast path, without the engine, since the last call. They
+ * are the newest entries.
+ */
 export function takeUnread({ u32 }: MemberTable): number {
   const unread = u32[TABLE.unread >>> 2] as number;
   if (unread !== 0) u32[TABLE.unread >>> 2] = 0;
@@ -28,7 +31,7 @@ export function changedMs({ u32 }: MemberTable): number {
   return doubleAt(u32, TABLE.changedMs);
 }
 
-/** Reads one entry at a time. Like a ChangeView it is moved from entry to entry. */
+/** Reads journal entries one at a time. One object is repositioned for each entry, as with ChangeView. */
 export class JournalEntry {
   #u32!: Uint32Array;
   #at = 0;

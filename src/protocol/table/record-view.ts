@@ -9,9 +9,9 @@ const NO_BYTES = new Uint8Array(0);
 const VSN_BYTES = 6;
 
 /**
- * Reads the records of a codec, one at a time. Only here does the engine know the layout of a record. The
- * view is moved from record to record, so reading creates no objects. Returned bytes are views, valid until
- * the codec is used again.
+ * Reads the records of a codec, one at a time. This is the only place where the engine depends on the layout of a
+ * record. One view object is repositioned for each record, so reading creates no objects. Returned bytes are views,
+ * valid until the codec is used again.
  */
 export class RecordView implements AliveParts {
   #u8!: Uint8Array;
@@ -102,7 +102,7 @@ export class RecordView implements AliveParts {
     return ((this.#u8[this.#at + RECORD.flags] as number) & RECORD_FLAG.refused) !== 0;
   }
 
-  /** True when `name` is this name. Faster than comparing it, because it makes no view. */
+  /** True when the record has this name. Faster than comparing with the `name` property, which creates a view. */
   isNamed(name: Uint8Array): boolean {
     return this.#equals(RECORD.nameOffset, name);
   }
@@ -158,7 +158,7 @@ export class RecordView implements AliveParts {
     return { ip: this.#u8.slice(offset, offset + length), port };
   }
 
-  /** True when the sender gave this reply address, in the same form. */
+  /** True when the reply address in the record equals this address, and its IP has the same length. */
   hasSource({ ip, port }: Address): boolean {
     const length = this.#u8[this.#at + RECORD.sourceIpLength] as number;
     if (length === 0 || length !== ip.length || port !== this.#port(RECORD.sourcePort)) return false;
@@ -177,7 +177,7 @@ export class RecordView implements AliveParts {
     this.#u8[this.#at + RECORD.port + 1] = 0;
   }
 
-  /** Removes capability flags and layers, as if a memberlist member had passed it on. */
+  /** Removes capability flags and layers from the record, as if a memberlist member had forwarded it. */
   forgetExtensions(): void {
     this.#u32[(this.#at + RECORD.ext) >>> 2] = 0;
     this.#u32[(this.#at + RECORD.layers) >>> 2] = 0;

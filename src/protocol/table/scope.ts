@@ -15,8 +15,8 @@ export interface Scope {
   /** Number of living members in the scope, with ourselves. */
   readonly aliveCount: number;
   /**
-   * True when the others in our scope learn about members outside of it only from us and a few others. Then
-   * we pass on their updates like our own.
+   * True when this node is one of the few relays through which our scope learns about the members outside it. A relay
+   * passes on updates about those members as if they were its own.
    */
   readonly isRelay: boolean;
   has(slot: number): boolean;
@@ -25,8 +25,8 @@ export interface Scope {
   /** Chooses random members in the scope. Arguments, result and picks are those of the member table. */
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
   /**
-   * True when an accusation counts. `kind` is its type of MESSAGE. `accuser` is -1 when we do not know the
-   * member.
+   * True when we accept an accusation by `accuser` against `subject` (both slots). `kind` is its type of MESSAGE.
+   * `accuser` is -1 when the accuser is not a known member.
    */
   believes(kind: number, subject: number, accuser: number): boolean;
   /** Called when a member has changed. */

@@ -42,8 +42,8 @@ export class SenderTags {
 }
 
 /**
- * Maximum number of members at one position that can be found. In practice at most two real names share a position, but
- * spoofed names could make a search slow.
+ * The index keeps at most this many members per ring position. In practice at most two real names share a position, but
+ * many spoofed names at one position could make a search slow.
  */
 const SHARED_MAX = 4;
 
