@@ -19,7 +19,7 @@ export class CallSignals {
   readonly #byMember = new Map<string, Set<RunningCall>>();
   readonly #memberAt: (instance: Instance<unknown>) => string | undefined;
 
-  /** `memberAt` names a member that still offers the address of an instance. */
+  /** `memberAt` returns the name of a member that still offers an instance's address, or undefined when none does. */
   constructor(memberAt: (instance: Instance<unknown>) => string | undefined) {
     this.#memberAt = memberAt;
   }
@@ -37,7 +37,10 @@ export class CallSignals {
     };
   }
 
-  /** Called when a member was declared dead and its instances are no longer offered. */
+  /**
+   * Aborts the calls to a member's instances, except where another member offers the same address. Called when the
+   * member was declared dead and its instances are no longer offered.
+   */
   abort(member: string): void {
     const calls = this.#byMember.get(member) ?? [];
     this.#byMember.delete(member);

@@ -60,7 +60,8 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
   if ('run' in check && typeof check.run === 'function') return plan(check.run);
   if ('http' in check && typeof check.http === 'string') {
     const base = `http://${formatHostPort(host, port)}`;
-    // Without this, localhost:8080/ would be a URL with the scheme localhost.
+    // Require a leading slash or an HTTP scheme. Otherwise `localhost:8080/` would parse as a URL with the scheme
+    // `localhost`.
     if (!/^(\/|https?:\/\/)/i.test(check.http) || !URL.canParse(check.http, base))
       return `check.http: expected a path such as '/healthz' or a URL such as 'http://localhost:8080/healthz', got ${JSON.stringify(check.http)}`;
     return plan(checkHttp.bind(undefined, new URL(check.http, base)));
@@ -71,7 +72,7 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
 
 async function checkHttp(url: URL, signal: AbortSignal): Promise<void> {
   const response = await fetch(url, { signal, redirect: 'manual' }).catch((error: Error) => {
-    // "fetch failed" alone does not help anybody, so report the cause.
+    // fetch() rejects with the unhelpful message "fetch failed", so report the error's cause instead.
     throw error.cause instanceof Error ? new Error(`${url}: ${error.cause.message || error.cause.name}`) : error;
   });
   await response.body?.cancel();

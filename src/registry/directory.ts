@@ -29,7 +29,10 @@ interface Owner {
   readonly name: string;
   /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
   member: RegistryMember | undefined;
-  /** Replaced instead of mutated, because an array that has grown keeps spare capacity for 16 more elements. */
+  /**
+   * The member's entries. Each change replaces this array instead of mutating it, because V8 keeps spare capacity for
+   * 16 more elements in an array that has grown.
+   */
   entries: readonly Entry[];
 }
 
@@ -58,8 +61,8 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NONE: readonly Instance[] = Object.freeze([]);
 
 /**
- * All instances that this node knows, by name. Lists are made when they are needed, and kept until something
- * in them changes.
+ * All instances that this node knows, by service name. A service's lists of instances are built on demand, and cached
+ * until one of the instances changes.
  */
 export class Directory {
   readonly #services = new Map<string, Service>();
@@ -104,7 +107,7 @@ export class Directory {
     this.#touchOwner(owner);
   }
 
-  /** A member is gone, and none of its instances is offered. */
+  /** Stops offering the instances of a member that is gone. */
   removeMember(name: string): void {
     const owner = this.#owners.get(name);
     if (!owner?.member) return;
@@ -153,7 +156,7 @@ export class Directory {
       tag === undefined
         ? this.#instancesOf(service).offered()
         : this.list(name, undefined).filter(({ tags }) => tags.includes(tag));
-    // A program that asks for many different tags must not fill the memory.
+    // Limit the cache, which has one list per tag. Otherwise asking for many different tags would fill the memory.
     if (service.lists.size >= LISTS_MAX) service.lists.clear();
     service.lists.set(tag, Object.freeze(list));
     return list;

@@ -10,8 +10,8 @@ const REFRESH_MS = 10_000;
 export type Distance = (member: string) => number;
 
 /**
- * Estimated round trips to other members, kept in memory for calls that cannot wait. They are updated only
- * while somebody reads them.
+ * Caches the estimated round trips to other members, so that choosing an instance need not wait for the engine. The
+ * cache is refreshed only while somebody reads it.
  */
 export class Distances {
   readonly #host: RegistryPort;
@@ -29,7 +29,7 @@ export class Distances {
     const nowMs = clock.now();
     if (nowMs - this.#askedMs >= REFRESH_MS) {
       this.#askedMs = nowMs;
-      // A stopped cluster does not answer any more. Then the old distances stay.
+      // The request fails when the cluster has stopped. In that case, keep the old distances.
       this.#host.distances().then(
         (distances) => {
           this.#reader = readerOf(node, new Map(distances));

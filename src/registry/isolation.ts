@@ -19,7 +19,10 @@ export interface IsolationPort {
   ping(member: string): Promise<unknown>;
   /** Some members to ping, at most `count`. */
   sample(count: number): readonly string[];
-  /** Who has answered so far, and who has not. Called once a ping is late, and at the end with `isFinal`. */
+  /**
+   * Reports which members have not answered so far, and which have. Called when a ping becomes late, and again at the
+   * end of the check, with `isFinal`.
+   */
   found(silent: readonly string[], answering: readonly string[], isFinal: boolean): void;
 }
 

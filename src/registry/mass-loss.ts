@@ -18,8 +18,9 @@ export interface MassLossOptions {
  */
 const MEMBERS_MIN = 10;
 /**
- * When the lost members share a service, at least this many members without that service must be lost too before we
- * suspect our own network. With fewer, a failure of that service explains the losses (see #isOneService()).
+ * Applies when the lost members have a service in common. We then suspect our own network only if at least this many
+ * members without that service are lost too. With fewer, a failure of the service explains the losses (see
+ * #isOneService()).
  */
 const OTHERS_MIN = 3;
 
@@ -33,10 +34,10 @@ export interface MassLossPort {
   readonly node: string;
   readonly clock: Clock;
   ping(member: string): Promise<unknown>;
-  /** Names of the members in other zones. A lost zone has rules of its own. */
+  /** Names of the members in other zones. The guard ignores them, because the loss of a zone is handled separately. */
   remoteMembers(): ReadonlySet<string>;
   servicesOf(member: string): Iterable<string>;
-  /** The instances of this dead member stay in the rotation. */
+  /** Keeps the instances of this dead member in the rotation. */
   keep(member: RegistryMember): void;
   /** The instances of this member leave the rotation. */
   drop(member: string): void;
@@ -58,7 +59,10 @@ export class MassLossGuard {
   readonly #lost = new Map<string, Loss>();
   /** The lost members whose instances are still offered. */
   readonly #kept = new Set<string>();
-  /** The loss count at which the next check runs. The check scans all members, so it does not run for every loss. */
+  /**
+   * The number of lost members at which we next test for a mass loss. That test scans all members, so it does not run
+   * for every loss.
+   */
   #lookAt = 0;
   /** Cancels the timer that ends the protection. undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
@@ -121,7 +125,7 @@ export class MassLossGuard {
     return this.#isInDoubt || this.#cancelEnd !== undefined;
   }
 
-  /** Members that are live or recently lost, with this node. */
+  /** The number of members that are live or recently lost, including this node. */
   get #size(): number {
     return 1 + this.#live.size + this.#lost.size;
   }

@@ -6,7 +6,7 @@ import type { RegistryMember, ZoneReader } from './directory.ts';
 /** What a registry needs from its node. */
 export interface RegistryPort {
   readonly node: string;
-  /** The start of this node's process; 0 when it announces none. */
+  /** When this node's process started, ms since 1970; 0 when the node does not announce that time. */
   readonly startedMs: number;
   readonly clock: Clock;
   readonly map: ServiceMap;
@@ -17,7 +17,7 @@ export interface RegistryPort {
   readonly zoneOf: ZoneReader;
   /** Rejects when the member does not answer. */
   ping(member: string): Promise<unknown>;
-  /** Asks a member for the problem of one of its instances. */
+  /** Asks a member why one of its instances is unhealthy (see Registration.problem). */
   explain(member: string, key: string): Promise<string>;
   /** Warns the operators of this node about something that only they can correct. */
   warn(code: WarningCode, fields: object, message: string): void;
@@ -34,8 +34,8 @@ export interface InstanceFilter {
   /** Only instances with this tag. */
   readonly tag?: string | undefined;
   /**
-   * Nearest first, by estimated round trips. These are known some seconds after the start; until then the
-   * order is the usual one.
+   * If true, instances are sorted nearest first, by estimated round trip. The estimates are available some seconds
+   * after the start; until then the order is the usual one.
    */
   readonly near?: boolean | undefined;
 }

@@ -12,7 +12,7 @@ export const INSTANCES_MAX = 1000;
 /** The maximum weight of an instance, which is the most that an SRV record can carry. */
 export const WEIGHT_MAX = 65_535;
 
-/** From best to worst. A record contains the position in this list. */
+/** The statuses from best to worst. An encoded record stores its status as an index into this list. */
 export const STATUSES: readonly ServiceStatus[] = ['passing', 'warning', 'critical', 'draining'];
 
 /** Matches the service names that are valid in a host name (`web.service.hearsay`), and so in DNS. */
@@ -29,7 +29,7 @@ export interface ServiceRecord {
   readonly name: string;
   /** Distinguishes instances that have the same name and port. Usually ''. */
   readonly id: string;
-  /** Where it listens; '' when this is the address of its member. */
+  /** The host on which the instance listens; '' when that is the address of its member. */
   readonly host: string;
   /** 0: it listens nowhere. */
   readonly port: number;
@@ -38,7 +38,7 @@ export interface ServiceRecord {
   readonly meta: Meta;
   readonly weight: number;
   readonly since: number;
-  /** The start of the member's process that wrote it; absent in records of older releases. */
+  /** The start time of the process that wrote this record, ms since 1970. Absent in records of older releases. */
   readonly bootMs?: number | undefined;
 }
 
@@ -75,8 +75,8 @@ export function keyOf({ name, port, id }: Pick<ServiceRecord, 'name' | 'port' | 
 }
 
 /**
- * Usual values are left out, so a simple instance takes about 20 bytes. Throws ERR_ARGUMENT_INVALID when the
- * record is too large.
+ * Encodes a record as JSON. Fields with their default values are left out, so a simple instance takes about 20 bytes.
+ * Throws ERR_ARGUMENT_INVALID when the record is too large.
  */
 export function encodeRecord({ host, status, tags, meta, weight, since, bootMs }: ServiceRecord): string {
   const fields = {

@@ -26,7 +26,10 @@ import type { Meta, ServiceStatus } from './types.ts';
  * (docs/services.md).
  */
 const SPREAD_MS = 2000;
-/** Extra drain time for a shared port, ms. During it, idle connections reach the keep-alive timeout of node:http. */
+/**
+ * Extra drain time when several processes share the port, ms. It lets idle connections reach the keep-alive timeout of
+ * node:http.
+ */
 const KEEP_ALIVE_MS = 5000;
 /** Maximum length of an instance's problem text, because the answer to explain() must fit into one packet. */
 const PROBLEM_CHARACTERS = 300;
@@ -48,8 +51,8 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
   /** Share of the calls for this instance, compared with others, 1 to 65535. Default 1. */
   readonly weight?: number | undefined;
   /**
-   * Checks regularly whether the instance works. While the check fails, the instance is out of rotation.
-   * Default none: it works as long as this process runs.
+   * A health check that runs regularly. While it fails, the instance is out of rotation. Default none: the instance
+   * counts as healthy as long as this process runs.
    */
   readonly check?: Check | undefined;
 } & (Record<string, never> extends M
@@ -137,8 +140,8 @@ export class Registration implements AsyncDisposable {
   }
 
   /**
-   * Sets the status of the instance and the reason. 'critical' hides it from callers until the status is
-   * better. The reason is sent only when somebody asks for it.
+   * Sets the status of the instance, with a reason. 'critical' hides the instance from callers until its status
+   * improves. The reason is not replicated; other members fetch it with explain().
    */
   set(status: 'passing' | 'warning' | 'critical', reason = ''): void {
     if (!['passing', 'warning', 'critical'].includes(status)) {
@@ -161,8 +164,8 @@ export class Registration implements AsyncDisposable {
   }
 
   /**
-   * Asks callers to make no more calls, and resolves when all of them know. Afterwards close the server, then
-   * the registration.
+   * Asks callers to make no more calls, and resolves once that has had time to reach all of them. Afterwards close the
+   * server, then the registration.
    */
   async drain(): Promise<void> {
     if (this.#isClosed || this.#said === 'draining') return;

@@ -216,8 +216,9 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
-   * Iterates over the changes, beginning with the present instances. Changes that happen while the program is
-   * busy are combined, and an unchanged list is never reported. Ends with the cluster and with `signal`.
+   * Iterates over the changes of a service's instances. The first change lists the present instances. Changes that
+   * happen while the program is busy are combined, and an unchanged list is never reported. The iteration ends when the
+   * cluster stops or `signal` aborts.
    */
   watch<N extends keyof S & string>(
     name: N,
@@ -243,7 +244,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     }
   }
 
-  /** Chooses an instance for each call, and avoids those that failed. */
+  /** Returns a load balancer for a service. It chooses an instance for each call, and avoids those that failed. */
   upstream<N extends keyof S & string>(name: N, options: UpstreamOptions = {}): Upstream<S[N]> {
     const { tag } = options;
     const instances = () => this.#directory.list(name, tag) as readonly Instance<S[N]>[];

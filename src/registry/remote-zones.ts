@@ -2,10 +2,12 @@ import { STATUS } from '../wire/constants.ts';
 import type { RegistryMember } from './directory.ts';
 import type { RegistryPort } from './port.ts';
 
-/** Follows which living members are in other zones than this node. */
+/** Tracks the living members whose zone differs from this node's. */
 export class RemoteZones {
   readonly #host: Pick<RegistryPort, 'node' | 'members' | 'zoneOf'>;
-  /** Empty while this node has no zone, and a new set when its zone changes. */
+  /**
+   * The names of those members. The set is empty while this node has no zone, and is replaced when its zone changes.
+   */
   names = new Set<string>();
   #ownZone: string | undefined;
 

@@ -25,7 +25,10 @@ export interface Instance<M = Meta> {
   readonly host: string;
   /** Its port. 0 for a service without a port, which only an agent can announce. */
   readonly port: number;
-  /** `ownStatus`, but at best 'warning' while its member is suspected or stalled, or `isStale` is set. */
+  /**
+   * Equals `ownStatus`, except that 'passing' becomes 'warning' while the instance's member is suspected or stalled, or
+   * while `isStale` is set.
+   */
   readonly status: ServiceStatus;
   /** The status according to its program and its check, regardless of its member's status. */
   readonly ownStatus: ServiceStatus;
@@ -44,13 +47,13 @@ export interface Instance<M = Meta> {
   readonly isStale: boolean;
 }
 
-/** The changes since the last time, and all instances that are in rotation now. */
+/** The changes since the previous step of watch(), and all instances that are in rotation now. */
 export interface InstanceChange<M = Meta> {
   /** Instances that have entered the rotation. */
   readonly added: readonly Instance<M>[];
   /** Instances that have left the rotation. */
   readonly removed: readonly Instance<M>[];
-  /** Instances that stay in the rotation with other values. */
+  /** Instances that are still in the rotation, but whose fields have changed. */
   readonly changed: readonly Instance<M>[];
   /** All instances in the rotation now. */
   readonly all: readonly Instance<M>[];

@@ -53,8 +53,9 @@ export interface Call<M = Meta> {
   /** `http://host:port/path`. */
   url(path?: string): string;
   /**
-   * Aborts when the instance's member is declared dead before ok() or failed(), unless another member offers the same
-   * address. Pass it to fetch(): a machine that has died closes no connection.
+   * Aborts when the instance's member is declared dead before you call ok() or failed(), unless another member offers
+   * the same address. Pass it to fetch(). Otherwise the request would hang, because a machine that has died does not
+   * close its connections.
    */
   readonly signal: AbortSignal;
   /** The instance answered. Ends the call, so that it no longer counts as the instance's load. */
@@ -88,7 +89,7 @@ export class Upstream<M = Meta> {
   /** Retries have their own round robin, so that they do not disturb the order of first tries. */
   readonly #retries: WeightedTurns<Instance<M>>;
   readonly #draws: WeightedDraws<Instance<M>>;
-  /** Failed instances, the earliest failure first, and until when they are avoided. */
+  /** Maps the id of each ejected instance to the time at which its ejection ends. The oldest ejection comes first. */
   readonly #ejected = new Map<string, number>();
   /** Number of running calls, by instance. */
   readonly #calls = new Map<string, number>();
@@ -192,7 +193,7 @@ export class Upstream<M = Meta> {
     };
   }
 
-  /** All instances that pick() would consider for a key, its choice first. */
+  /** All instances that pick() would consider for a key, in order of preference. The first is the one that it picks. */
   ranked(key: string): readonly Instance<M>[] {
     const all = this.#candidates();
     return chooseByKey(key, all, ({ id }) => id, all.length);
@@ -248,7 +249,10 @@ export class Upstream<M = Meta> {
     return 2 * passing.length >= all.length ? passing : working;
   }
 
-  /** The instances that are not stale. When there are none, the stale ones may be worth a try. */
+  /**
+   * The instances that are not stale (see Instance.isStale). If all are stale, it returns them all, because they may
+   * still work.
+   */
   #reachable(): readonly Instance<M>[] {
     const all = this.#instances();
     const some = all.some(({ isStale }) => isStale) ? all.filter(({ isStale }) => !isStale) : all;

@@ -44,7 +44,7 @@ export class WeightedTurns<T extends Weighted> {
     return first.item;
   }
 
-  /** Items that stay keep their place in the round. New ones get a random one. */
+  /** Switches to a new list of items. Known items keep their place in the round, and new items get a random place. */
   #replace(items: readonly T[]): void {
     const waits = new Map(this.#turns.map(({ item, due }) => [item.id, (due - this.#now) * item.weight]));
     this.#items = items;
@@ -55,7 +55,7 @@ export class WeightedTurns<T extends Weighted> {
   }
 }
 
-/** Random items; larger weights are more likely. A draw costs O(log n) while the list is the same array. */
+/** Draws items at random, in proportion to their weights. A draw costs O(log n) while the list is the same array. */
 export class WeightedDraws<T extends Weighted> {
   readonly #prng: Prng;
   #items: readonly T[] = [];

@@ -8,10 +8,13 @@ import { shardOfKey } from './hosts.ts';
 import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
 import { decodeThrown, remoteError } from './remote-error.ts';
 
-/** Memory limit for the unfinished calls of one name, and the overhead counted per call, bytes. */
+/** Memory limit for the unfinished calls to one named set of shards, and the overhead counted per call, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
 const CALL_COST_BYTES = 1024;
-/** A call follows this many redirect hints without delay. Further tries back off exponentially in this range, ms. */
+/**
+ * A host that does not own the shard replies with a hint to another host. A call follows this many hints without delay.
+ * Further tries back off exponentially from PAUSE_MIN_MS to PAUSE_MAX_MS.
+ */
 const QUICK_TRIES = 2;
 const PAUSE_MIN_MS = 5;
 const PAUSE_MAX_MS = 100;
@@ -38,7 +41,7 @@ interface Call {
   readonly reject: (error: Error) => void;
   id: number;
   tries: number;
-  /** The host of the latest try, and why that try did not run. */
+  /** The host to which the latest try went, and why that host did not run the call. */
   host: string;
   why: string;
   request: Request | undefined;
@@ -47,7 +50,7 @@ interface Call {
   isLate: boolean;
 }
 
-/** Finds the owner of a key. It repeats only calls that certainly did not run. */
+/** Sends calls to the host that owns their key. It retries a call only if the call certainly did not run. */
 export class Caller {
   readonly latency = new LatencyRecorder();
   readonly failedByCode: Partial<Record<ErrorCode, number>> = {};

@@ -9,7 +9,10 @@ import { type Finding, isSurveyReply, type Survey, type SurveyReply } from './me
 import type { Presence } from './presence.ts';
 import { Takeover } from './takeover.ts';
 
-/** The hosts must be unchanged for this long before the first claim, so that all of them meet first, ms. */
+/**
+ * Before the first claim, the list of hosts must be unchanged for this long, ms. This gives hosts that start together
+ * time to find each other.
+ */
 const STABLE_MS = 1000;
 /**
  * Replaces STABLE_MS when a quorum is configured, ms. The hosts must then be unchanged for this long before every
@@ -44,7 +47,9 @@ type Round = ReadonlyMap<Host, readonly Finding[]>;
 export class Claims {
   /** The last known owner of each shard that this host lacks. */
   readonly owners = new Map<number, string>();
-  /** The copies in doubt, and the shards that this host should have and lacks. */
+  /**
+   * The ids of the shards to claim: those whose copy here is in doubt, and those that this host should have but lacks.
+   */
   readonly wanted = new Set<number>();
   /** The ids of the shards in the running claim. */
   readonly #claiming = new Set<number>();
@@ -75,7 +80,10 @@ export class Claims {
     return new Takeover(hosts, this.#port.takeoverMs, clock.now(), this.#port.presence.generation === 0);
   }
 
-  /** True when this host is sure to know every host that has shards. Otherwise it continues to look for them. */
+  /**
+   * True when this host is sure that it knows every host that has shards. While false, Discovery keeps looking for
+   * more.
+   */
   checkInformed(): boolean {
     const context = this.#context;
     const [member] = this.#isReady ? [] : this.#port.discovery.unheard(context.hosts.view);
@@ -198,7 +206,8 @@ export class Claims {
       this.#port.presence.learn(reply.fields.generation);
       hosts.learnAll(named);
       for (const { id, copy } of findings) if (copy) this.owners.set(id, host.name);
-      // If the reply names a host that we do not know, that host may have any shard.
+      // Discard a reply that names a host that we do not know. We have not surveyed that host, and it may have any
+      // shard.
       if (!isStable || named.some(({ name }) => !view.host(name))) return;
       this.#isReady ||= isReady;
       round.set(host, findings);

@@ -10,15 +10,15 @@ export const NOBODY: readonly Quorum[] = [];
 
 /** A lease, as Contacts sees it. */
 export interface Holder {
-  /** The members that must confirm probes. Returns the same array until they change. */
+  /** The members that must confirm our probes to keep this lease valid. Returns the same array until they change. */
   quorums(): readonly Quorum[];
   /** Checks the lease. Returns when it runs out. */
   tick(): number;
 }
 
 /**
- * What the leases of all names share: one timer, and the times at which other members last confirmed a probe. The
- * engine sends the probes, so renewing a lease does not wake this thread.
+ * State that the leases of all named sets of shards share: one timer, and the times at which other members last
+ * confirmed a probe. The engine sends the probes, so renewing a lease does not wake this thread.
  */
 export class Contacts {
   readonly #port: ShardsPort;

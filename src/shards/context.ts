@@ -26,13 +26,13 @@ const POLL_MS = 2500;
 /** Minimum interval between two warnings of one kind, ms. The counters still count every occurrence. */
 const WARNING_PAUSE_MS = 10_000;
 
-/** The reply to a control message. `fields` is undefined when the process is no host. */
+/** The reply to a control message. `fields` is undefined when the replying process is not a host. */
 export interface Reply<T> {
   readonly record: HostRecord;
   readonly fields: T | undefined;
 }
 
-/** The state that a member's caller and host share for one name of shards. */
+/** The state that a member's two roles, caller and host, share for one named set of shards. */
 export class Context {
   readonly name: string;
   readonly encodedName: Uint8Array;
@@ -104,8 +104,9 @@ export class Context {
   }
 
   /**
-   * Sends a control message, and learns the host record in the reply. An offer has no fixed timeout, because a large
-   * state may take long to transfer. It waits until `isGivenUp` returns true.
+   * Sends a control message, and stores the host record that comes with the reply. An offer has no fixed timeout,
+   * because a large state may take long to transfer. Instead, we wait for its reply until `offer.isGivenUp()` returns
+   * true.
    */
   control<T>(
     to: string,
@@ -129,7 +130,9 @@ export class Context {
     });
   }
 
-  /** Asks a host for its status, and learns the hosts that it names. undefined without a reply. */
+  /**
+   * Asks a host for its status, and stores the hosts that its reply lists. Resolves with undefined if no reply comes.
+   */
   async statusOf(host: string, kind: 'full' | 'brief' | 'ping'): Promise<StatusReply | undefined> {
     const request = { digest: this.hosts.view.digest, isBrief: kind !== 'full', isPing: kind === 'ping' };
     const reply = await this.control(host, { what: 'status', ...request }, isStatusReply);

@@ -16,9 +16,9 @@ export const CALLBACK_MS = 10_000;
 /** How long a closing shard waits for its running calls, ms. It is the default timeout of a call. */
 export const RUNNING_CALLS_MS = 5000;
 const WAIT_STEP_MS = 1000;
-/** After abandon(), and after `gain` has failed, the host waits this long before it tries again, ms. */
+/** After abandon(), or after `gain` has failed, the host waits this long before it takes the shard again, ms. */
 export const RETRY_MS = 1000;
-/** After this many failures of `gain` in a row, other hosts get the work. */
+/** After `gain` has failed this many times in a row, this host counts as failing and leaves shards to other hosts. */
 const FAILURES_MAX = 3;
 /** A job that has run for this long resets its count of consecutive failures, ms. */
 const JOB_WORKED_MS = 300_000;
@@ -31,7 +31,7 @@ export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLos
 export interface CopyPort {
   /** Makes the host reevaluate a shard. */
   onChange(id: number): void;
-  /** True while another host may have claimed the open shards. */
+  /** True while it is possible that another host has claimed the shards that are open here. */
   mayBeReplaced(): boolean;
 }
 
@@ -68,7 +68,7 @@ export class Copy {
    * copy in doubt answers no calls until it has been compared with the copies of other hosts.
    */
   isSuspended = false;
-  /** For a copy in doubt: the host at which a survey has found another copy. */
+  /** Set for a copy in doubt (one that another host may have replaced): the host where a survey found another copy. */
   rival: Host | undefined;
   /**
    * Set for a copy that this host has created empty: the hosts that it surveyed beforehand, and the time, ms since
@@ -77,7 +77,7 @@ export class Copy {
   creation: { readonly view: View; readonly at: number } | undefined;
   /** True while a task has exclusive access to the copy. */
   isBusy = false;
-  /** `lose` has failed, so the copy goes on without its state. */
+  /** True when `lose` has failed. The copy still exists, but its state is lost. */
   isStateLost = false;
   /** `gain` has just failed, and the retry is not due yet. */
   isResting = false;
@@ -111,7 +111,7 @@ export class Copy {
   }
 }
 
-/** The copies of a host. Only this class calls the callbacks of the program. */
+/** The copies of shards that one host holds. Only this class calls the callbacks of the program. */
 export class Copies {
   /** The shards that this host will not claim again until their retry delay has passed. */
   readonly abandoned = new Set<number>();
@@ -249,7 +249,10 @@ export class Copies {
     return result;
   }
 
-  /** Calls `gain`. Resolves with true when the copy is open. Otherwise it is packed, or it was removed. */
+  /**
+   * Calls `gain`. Resolves with true when the copy is open. After false, the copy is either removed or still packed,
+   * which means closed with its state serialized.
+   */
   async open(copy: Copy): Promise<boolean> {
     const { gain, lose, isJob } = this.#callbacks;
     const abort = new AbortController();
@@ -400,7 +403,10 @@ export class Copies {
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
   }
 
-  /** For the crash of a simulated process, whose callbacks would otherwise keep running. */
+  /**
+   * Aborts the signals of all copies. The simulator calls it when it crashes a process, whose callbacks would otherwise
+   * keep running.
+   */
   abortAll(): void {
     for (const { activation } of this.all()) activation?.abort.abort();
   }
@@ -482,7 +488,7 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 function bytesIn(value: unknown): Uint8Array | undefined {
   if (value === undefined) return undefined;
   if (typeof value === 'string') return bytesOf(value);
-  // A copy, because the program may reuse its buffer, and slice() of a Buffer would not copy.
+  // Copy the bytes, because the program may reuse its buffer. slice() would not do: on a Buffer it returns a view.
   if (value instanceof Uint8Array) return new Uint8Array(value);
   throw new TypeError(`expected it to return bytes or a text, got ${value === null ? 'null' : typeof value}`);
 }

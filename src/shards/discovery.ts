@@ -5,8 +5,9 @@ import type { ShardsPort } from './port.ts';
 const COMPARISONS_MAX = 32;
 
 /**
- * Makes sure that a host's first claim overlooks no other host, by comparing the map of hosts with every member. A
- * sample of members is not enough, because all of them may be newcomers. All sets of shards share one instance.
+ * Makes sure that a host's first claim overlooks no other host. To do so, it compares the replicated map of hosts with
+ * every member. A sample of members is not enough, because all of them may be newcomers with an incomplete map. All
+ * sets of shards share one instance of this class.
  */
 export class Discovery {
   readonly #port: ShardsPort;

@@ -1,7 +1,7 @@
 import type { Context } from './context.ts';
 import type { Drained } from './types.ts';
 
-/** A drain without a timeout gives up when no shard has left for this long, ms. */
+/** A drain without a timeout gives up when no shard has left this host for this long, ms. */
 export const DRAIN_STALL_MS = 30_000;
 const CHECK_MS = 1000;
 
@@ -30,7 +30,10 @@ export class Drain {
     });
   }
 
-  /** Adds a timeout; the earliest applies. 0 means no limit, and undefined means until progress stops. */
+  /**
+   * Adds a timeout. If there are several, the earliest applies. 0 means no limit. With undefined, the drain gives up
+   * only when it stops making progress (see DRAIN_STALL_MS).
+   */
   limit(timeoutMs: number | undefined): void {
     if (timeoutMs) void this.result.then(this.#context.after(timeoutMs, () => this.#giveUp()));
     else if (timeoutMs === undefined && !this.#cancelCheck) {

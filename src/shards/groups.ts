@@ -18,8 +18,9 @@ export const SHARD_NAMES_MAX = 1024;
 const OVERVIEW_SYNC_MS = 2000;
 
 /**
- * Returns the handler for a member that has opened no shards. It replies to control messages with a caller's record. A
- * host learns from that reply that any host record from an earlier process with this member's name is obsolete.
+ * Returns the handler of control messages for a member that has opened no shards. The handler replies with a record
+ * that describes this process as a mere caller. That tells a host that any host record from an earlier process with
+ * this member's name is obsolete.
  */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
@@ -65,7 +66,7 @@ export class Groups {
     for (const { context } of this.#groups) context.hosts.onZoneChange();
   }
 
-  /** The status of every name that has a living host, or whose last host has failed or lost state. */
+  /** The status of each named set of shards that has a living host, or whose last host has failed or lost state. */
   async overview(): Promise<ShardsStatus[]> {
     const { clock, map } = this.#port;
     await new Promise<void>((resolve) => {

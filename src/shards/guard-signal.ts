@@ -1,6 +1,6 @@
 /**
- * Runs `check` before each read of the signal, so that `check` can abort the signal in time. After a process pause, the
- * program's timers may fire before the timers that detect the pause.
+ * Runs `check` before each read of the signal, so that `check` can abort the signal in time. A timer alone would be too
+ * late: after a process pause, the program's timers may fire before our timers that detect the pause.
  */
 export function guardSignal(signal: AbortSignal, check: () => void): void {
   const { prototype } = AbortSignal;

@@ -12,8 +12,9 @@ const CONGESTED_MS = 2500;
 const CONGESTED_FACTOR = 1.5;
 
 /**
- * The number of concurrent handoffs. The window doubles with each round, so that slow callbacks overlap. It shrinks
- * when handoffs queue behind each other, as on a small database pool, where more concurrency would only cause timeouts.
+ * Limits the number of concurrent handoffs, like a congestion window. The limit doubles with each round of handoffs, so
+ * that slow callbacks run in parallel. It shrinks when handoffs queue behind each other (for example on a small
+ * database pool), because more concurrency would then only cause timeouts.
  */
 export class HandoffWindow {
   size = HANDOFFS_FIRST;

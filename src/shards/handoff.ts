@@ -6,12 +6,18 @@ import { isOfferReply, type Offer, type OfferOutcome, SHARD_STATE_BYTES_MAX } fr
 import type { Presence } from './presence.ts';
 import { CONDITION, Receiver } from './receiver.ts';
 
-/** Pause before an offer is repeated, and how long a receiver may refuse it, ms. */
+/** The pause before a shard is offered again, and how long we keep offering it to a receiver that refuses, ms. */
 const OFFER_PAUSE_MS = 100;
 const REFUSALS_MS = 3000;
-/** Maximum backoff before a refused shard is offered again, ms. It doubles, because each attempt calls `lose`. */
+/**
+ * Maximum backoff before a refused shard is offered again, ms. The backoff doubles after each refusal, because each
+ * attempt closes the shard and calls `lose`.
+ */
 const STAY_MAX_MS = 60_000;
-/** A handoff that has waited this long for running calls frees its slot for another, ms. */
+/**
+ * A handoff that has waited this long for running calls stops counting towards the HandoffWindow, so that another
+ * handoff can start, ms.
+ */
 const SLOW_CALLS_MS = 250;
 /**
  * A drain gives up an offer when the receiver has been silent for SILENCE_MS. The time that the offered bytes would
@@ -22,7 +28,7 @@ const SLOW_BYTES_PER_MS = 1000;
 
 /** What handoffs need from their host. */
 export interface HandoffPort {
-  /** Schedules a pass of the host. With `isForAll`, the destination of any copy may have changed. */
+  /** Makes the host recheck where its copies belong. With `isForAll`, any copy's destination may have changed. */
   wake(isForAll: boolean): void;
   onHandedOver(id: number, receiver: string): void;
 }
@@ -49,7 +55,7 @@ export class Handoffs {
     return (this.#receivers.get(name)?.condition ?? CONDITION.good) === CONDITION.good;
   }
 
-  /** Queues a copy that should be elsewhere. Returns false when it stays. */
+  /** Queues a copy for a handoff to another host. Returns false when the copy stays on this host. */
   enqueue(copy: Copy): boolean {
     const receiver = this.#route(copy);
     // A draining host must hand the copy over even if the receiver has no quorum, and so cannot open it. Mark the copy

@@ -11,7 +11,7 @@ const DEPARTURES_MAX = 1024;
 export interface Departure {
   readonly host: Host;
   readonly atMs: number;
-  /** The hosts just before the departure; undefined when this member has never seen the departed host alive. */
+  /** The list of hosts just before this host departed. undefined when this member never saw the host alive. */
   readonly before: readonly Host[] | undefined;
   readonly hasEnded: boolean;
 }
@@ -59,8 +59,9 @@ export class HostList {
   }
 
   /**
-   * Stores a host's record if it is newer. With `isFirstHand`, the record comes directly from the running process, so
-   * it wins even if that machine's clock went back.
+   * Stores a host's record if it is newer than the known one. With `isFirstHand`, the record comes directly from the
+   * running process. It then replaces the record of another process even if it looks older, because that machine's
+   * clock may have gone back.
    */
   learn(member: string, record: HostRecord, isFirstHand: boolean): void {
     const known = this.#records.get(member);
@@ -122,7 +123,7 @@ export class HostList {
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
     const view = new View(living);
-    // Compare the fields too, because the digest covers only those that all releases know.
+    // Equal digests are not enough: the digest omits these three fields, because earlier releases do not know them.
     const differs = (host: Host, i: number): boolean =>
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {

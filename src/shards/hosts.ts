@@ -13,9 +13,9 @@ export const STAGE = { caller: 0, host: 1, draining: 2 } as const;
 /** The version of the protocol of shards. A record of version 1 has no `version` field. */
 export const VERSION = 2;
 
-/** What a process says about itself, in the map and in each control message. */
+/** What a process says about itself, in the replicated map of hosts and in each control message. */
 export interface HostRecord {
-  /** The process's boot id. `life` is the field's name on the wire. */
+  /** The process's boot id (its start time). The field is called `life` because that is its name on the wire. */
   readonly life: number;
   readonly stage: number;
   /** When it became a host, ms since 1970. */
@@ -37,8 +37,8 @@ export interface HostRecord {
   /** For actors: see STORAGE. */
   readonly storage?: number;
   /**
-   * Set to 1, for good, when the host finds that its storage differs from that of the other hosts. It then also drains,
-   * so that it gets no shards from hosts of earlier releases, which ignore `storage` and `excluded`.
+   * Set to 1, permanently, when the host finds that its storage differs from that of the other hosts. The host then
+   * also drains. That keeps hosts of earlier releases, which ignore `storage` and `excluded`, from giving it shards.
    */
   readonly excluded?: number;
 }
@@ -74,7 +74,7 @@ export function isCounter(value: unknown): value is number {
   return isIntegerWithin(value, 0, Number.MAX_SAFE_INTEGER);
 }
 
-/** The time by which a host is ranked for a singleton. The earliest host gets it. */
+/** A host's place in the queue for a singleton, as a time. The host with the earliest time gets the singleton. */
 export function queuedAt({ since, failedAt = 0 }: HostRecord): number {
   return Math.max(since, failedAt);
 }
@@ -84,7 +84,7 @@ export function shardOfKey(key: string, count: number): number {
   return count === SINGLETON ? 0 : hashOf(key) % count;
 }
 
-/** The living hosts at one moment, and the target of each shard among them. */
+/** The living hosts at one moment. It also gives each shard's target: the host that should own the shard. */
 export class View {
   /** The oldest first. */
   readonly all: readonly Host[];
@@ -109,8 +109,8 @@ export class View {
     this.count = this.all[0]?.count;
     this.storage = agreedStorage(this.all.filter(({ count, excluded }) => count === this.count && !excluded));
     this.hosts = this.all.filter((host) => this.matches(host));
-    // Use `warmUpMs` and `failedAt` only if no host has version 1, which ignores them. All hosts must choose the same
-    // targets.
+    // All hosts must choose the same targets, and a host of protocol version 1 ignores `warmUpMs` and `failedAt`. So
+    // use these fields only if there is no such host.
     const isCurrent = this.all.every(({ version }) => version);
     const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
     if (isCurrent) staying.sort((a, b) => queuedAt(a) - queuedAt(b));

@@ -10,13 +10,13 @@ const BLOCKED_MS = 600;
 
 /**
  * Proof that a host can reach a quorum. The member list cannot prove that: a member that is cut off takes seconds to
- * suspect all others, while they declare it dead within one second. When no quorum is configured, the lease needs no
- * confirmation, and lapses only while the host is blocked or paused.
+ * suspect all others, but they declare it dead within one second. When no quorum is configured, the lease needs no
+ * confirmation from others, and lapses only while the host is blocked or paused.
  */
 export class Lease implements Holder {
   /** Number of other hosts that must confirm. */
   readonly needed: number;
-  /** Called once per lapse of the lease, before it is valid again. It gets the time of the last renewal. */
+  /** Called once per lapse of the lease, before the lease becomes valid again. `renewedMs` is its last renewal. */
   onLapse: ((renewedMs: number) => void) | undefined;
   readonly #context: Context;
   readonly #contacts: Contacts;
@@ -70,7 +70,7 @@ export class Lease implements Holder {
     return away.map(({ host }) => host.name).filter((name) => port.absence(name) === 'zoneLost');
   }
 
-  /** Reads the latest confirmations, and has the engine probe the present hosts. */
+  /** Extends the lease from the latest confirmations, and tells the engine which hosts to probe from now on. */
   renew(): void {
     this.#extend();
     this.#contacts.update();

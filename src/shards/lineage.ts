@@ -9,8 +9,8 @@ export interface Lineage {
   /** The generation in which it was created empty. */
   readonly origin: number;
   /**
-   * A version vector, newest first. It has one entry for each generation in which the state has answered a call: the
-   * last epoch in which it did so.
+   * A version vector, newest first. For each generation in which this state has answered a call, it holds the last
+   * epoch in which the state did so.
    */
   readonly answered: readonly Epoch[];
 }
@@ -27,8 +27,8 @@ export function compareEpochs(a: Epoch, b: Epoch): number {
 }
 
 /**
- * The lineage to assume for a copy from a host of version 1. Such a host sends none, so its copy counts as having
- * answered.
+ * The lineage to assume for a copy from a host of protocol version 1. Such a host sends no lineage, so we assume that
+ * its copy has answered calls.
  */
 export function assumedLineage(epoch: Epoch): Lineage {
   return { origin: epoch[0], answered: [epoch] };
@@ -45,7 +45,10 @@ export function overlap(a: Lineage, b: Lineage): boolean {
   return a.answered.some(([generation]) => b.answered.some(([other]) => other === generation));
 }
 
-/** Chooses the copy that survives. In a conflict, each has answered calls that the other has not. */
+/**
+ * Chooses which of two copies of a shard survives. `isConflict` is true when each copy has answered calls that the
+ * other has not.
+ */
 export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOwn: boolean; isConflict: boolean } {
   const isOwnComplete = contains(own.lineage, offered.lineage);
   if (isOwnComplete !== contains(offered.lineage, own.lineage)) return { keepsOwn: isOwnComplete, isConflict: false };

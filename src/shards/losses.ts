@@ -24,7 +24,7 @@ export class Losses {
   add({ id, reason }: ShardLoss, actors = 0): void {
     const context = this.#context;
     context.counters.statesLost++;
-    // The timer does not report during a drain, because a drain reports all its losses once, at its end.
+    // During a drain the timer reports nothing, because the drain reports all its losses together when it ends.
     if (this.#unreported.size === 0)
       context.after(COLLECT_MS, () => context.record.stage !== STAGE.draining && this.report());
     const lost = this.#unreported.get(reason) ?? { ids: [], actors: 0 };

@@ -37,8 +37,8 @@ export const PROBLEM_CHARACTERS = 200;
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * The data of `moved` and `noQuorum` is the name of a host to try;
- * that of `failed` is the error's message, and that of `thrown` its fields as JSON.
+ * The result codes of a call's reply. The data after the code is the name of a host to try for `moved` and `noQuorum`,
+ * the error's message for `failed`, and the error's fields as JSON for `thrown`.
  */
 export const RESULT = { answer: 0, moved: 1, noQuorum: 2, failed: 3, cutOff: 4, thrown: 5 } as const;
 
@@ -54,7 +54,7 @@ export interface Survey {
   readonly what: 'survey';
   readonly digest: number;
   readonly ids: readonly number[];
-  /** The generation that the sender is about to use; 0 in the first round. */
+  /** The generation that the sender's claim is about to use; 0 in the first of the claim's two survey rounds. */
   readonly generation: number;
 }
 
@@ -79,7 +79,7 @@ export interface StatusRequest {
   readonly digest: number;
   /** True when the reply should list no copies. */
   readonly isBrief?: boolean;
-  /** True when the request precedes a handoff, so the reply waits for a probe of the store. Default: `isBrief`. */
+  /** True when the request precedes a handoff. The host then probes its store before it replies. Default: `isBrief`. */
   readonly isPing?: boolean;
 }
 
@@ -105,9 +105,9 @@ export interface SurveyReply {
   /** True when the replying host's list of hosts has been unchanged for as long as a claim requires. */
   readonly isStable: boolean;
   readonly generation: number;
-  /** Empty when the survey's digest equals that of the replying host. */
+  /** The hosts that the replying host knows. Empty when the survey's digest shows that the sender knows the same. */
   readonly hosts: readonly Host[];
-  /** Shards that the replying host has never had or claimed are left out. */
+  /** What the replying host knows about each surveyed shard. Shards that it has never had or claimed are left out. */
   readonly findings: readonly Finding[];
 }
 
@@ -132,7 +132,7 @@ export interface StatusReply {
   readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
   readonly alarmProblem?: string | undefined;
-  /** A probe of its store has failed, so it should get no shards yet. */
+  /** True when a probe of the replying host's store has failed, so that the host should get no shards yet. */
   readonly isProbing?: boolean;
   /** How long its list of hosts has not changed, ms. */
   readonly stableMs?: number;
@@ -165,7 +165,10 @@ function allocate(length: number): Uint8Array {
 
 const encoder = new TextEncoder();
 
-/** Like bytesOf(), for a text that is copied into a message at once, so that its bytes may live in a shared buffer. */
+/**
+ * Like bytesOf(), but the result may be a view of a shared buffer. Use it only for a text that is copied into a message
+ * at once.
+ */
 export function temporaryBytesOf(text: string): Uint8Array {
   // UTF-8 takes at most three bytes for each unit of a string.
   if (3 * text.length > SLAB_BYTES / 8) return bytesOf(text);

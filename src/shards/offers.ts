@@ -18,7 +18,7 @@ export class Offers {
   readonly #copies: Copies;
   readonly #presence: Presence;
   readonly #port: OfferPort;
-  /** The latest offer of each sender for each shard. A repeated offer gets the same outcome. */
+  /** The outcome of the latest offer, by sender and shard. A repeated offer gets the same outcome again. */
   readonly #outcomes = new Map<
     string,
     { readonly life: number; readonly byId: Map<number, { serial: number; outcome: Promise<OfferOutcome> }> }
@@ -44,10 +44,11 @@ export class Offers {
       this.#outcomes.set(from, known);
     }
     const last = known.byId.get(offer.id);
-    // An older offer has come late, on a link that its sender has given up.
+    // A repeated offer gets its earlier outcome. An older offer is refused: it has arrived late, on a link that its
+    // sender has given up.
     if (last && offer.serial <= last.serial)
       return offer.serial === last.serial ? last.outcome : Promise.resolve('refused');
-    // The state is copied, because it is a view of a record that may hold many other messages.
+    // Copy the state, because it is a view that would keep a whole received buffer, with many other messages, alive.
     const outcome = this.#judge(offer, offer.hasState ? state.slice() : undefined);
     known.byId.set(offer.id, { serial: offer.serial, outcome });
     return outcome;

@@ -12,7 +12,7 @@ export interface LivingMember {
   readonly bootId: number | undefined;
 }
 
-/** The replicated map in which each host keeps one record per name. */
+/** The replicated map in which each host keeps one record per named set of shards. */
 export interface HostMap {
   /** The living members that may have opened the map. */
   peers(): readonly string[];
@@ -29,7 +29,7 @@ export interface HostMap {
 /** What shards need from their Cluster. */
 export interface ShardsPort {
   readonly node: string;
-  /** When this process started. It tells the processes of one name apart. */
+  /** When this process started. It distinguishes successive processes of the same member name. */
   readonly bootId: number;
   readonly clock: Clock;
   readonly calls: Pick<Calls, 'request'>;

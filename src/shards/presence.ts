@@ -3,7 +3,7 @@ import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
 import type { Epoch } from './lineage.ts';
 
-/** How long calls are held while the host checks whether it has missed a claim, ms. */
+/** The longest time for which calls are held back while this host checks whether it has missed a claim, ms. */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
 /**
@@ -12,8 +12,8 @@ const ASK_AGAIN_MS = 50;
  */
 const GENERATION_STEP = 65_536;
 /**
- * The high digits of a generation are a hybrid logical clock with this resolution, ms. It orders the generations of
- * hosts that have never met.
+ * A generation is the number of a claim. Its high digits are a hybrid logical clock with this resolution, ms, so that
+ * even the generations of hosts that have never met are ordered by time.
  */
 const GENERATION_MS = 100;
 
@@ -29,8 +29,9 @@ export function fencingToken([generation, moves]: Epoch): number {
 }
 
 /**
- * Finds out whether shards were claimed while this host was away. A claim announces its generation to all
- * living hosts, so a generation that this host has not heard of means that it was declared dead.
+ * Finds out whether other hosts have claimed shards while this host was away. Each claim has a number, its generation,
+ * which it announces to all living hosts. So if another host reports a generation that this host has not heard of, this
+ * host was considered dead during that claim.
  */
 export class Presence {
   /** The highest generation that this host has seen. */
@@ -43,7 +44,8 @@ export class Presence {
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
   /**
-   * The highest generation that is accounted for: its claim surveyed this host, or a check after a lapse covered it.
+   * The highest generation that cannot be a missed claim: either its claim surveyed this host, or the check after a
+   * lapse of the lease has dealt with it.
    */
   #observed = 0;
   #isConfirmed = true;

@@ -10,7 +10,8 @@ const STUCK_MS = 2000;
 const PING_MS = 50;
 const STUCK_PING_MS = 500;
 /**
- * When a receiver's `gain` fails, it is tried again with a single shard, after a pause that doubles in this range, ms.
+ * After a receiver's `gain` has failed, we test the receiver again with a single shard. The pause before each such
+ * trial doubles in this range, ms.
  */
 const TRIAL_MIN_MS = 2000;
 const TRIAL_MAX_MS = 300_000;
@@ -50,7 +51,7 @@ export class Receiver {
     return view.host(this.host.name)?.life === this.host.life;
   }
 
-  /** True when the receiver has recently confirmed that it takes shards. Otherwise this pings it. */
+  /** True when the receiver has recently confirmed that it takes shards. Otherwise pings it and returns false. */
   checkReady(): boolean {
     const { clock, port } = this.#context;
     if (clock.now() - this.#readyMs < FRESH_MS) return port.member(this.host.name)?.isSuspect === false;
@@ -84,8 +85,8 @@ export class Receiver {
       const reply = await context.statusOf(this.host.name, 'ping');
       if (reply) this.repliedMs = clock.now();
       const isStuck = clock.now() - beganMs >= STUCK_MS;
-      // Hold back if the receiver knows a host that we do not know yet. While a partition heals, that host may be the
-      // real target.
+      // Delay the handoff if the receiver knows a host that we do not know yet. While a partition heals, that host may
+      // be the shard's real target.
       const isBehind = !isStuck && reply?.hosts.some(({ name }) => !hosts.view.host(name));
       if (reply && !isBehind && !reply.isProbing && (reply.isServing ?? reply.hasQuorum)) {
         this.#readyMs = this.repliedMs;

@@ -40,7 +40,10 @@ export function decodeThrown(json: Uint8Array, member: string): RemoteError {
   return remoteError(jsonOf(json) ?? {}, member);
 }
 
-/** If the owner sent no stack, the error has no stack frames, because the local ones would mislead. */
+/**
+ * Rebuilds an exception that was thrown at the owner. If the owner sent no stack, the error gets no stack frames,
+ * because the local ones would mislead.
+ */
 export function remoteError({ message, name, code, stack }: Fields, member: string): RemoteError {
   const error = new Error(typeof message === 'string' ? message : '');
   if (typeof name === 'string') error.name = name;

@@ -26,7 +26,10 @@ import type { Drained, ShardLoss } from './types.ts';
 
 /** Maximum number of concurrent calls of `gain` for shards that no other host offers. */
 const OPENINGS_MAX = 32;
-/** Delay before the warning that the quorum needs every host, ms. Every cold start is briefly in that state. */
+/**
+ * Delay before we warn that the quorum needs every running host, so that none may fail, ms. The delay avoids a warning
+ * at each cold start, which is briefly in that state.
+ */
 const NO_SPARE_MS = 30_000;
 
 export interface HostSettings {
@@ -45,8 +48,9 @@ export interface SharedByHosts {
 }
 
 /**
- * One member's role as a host for one name. It reconciles the shards that it has with those that it should have: a
- * single shard when that shard has changed, and all shards when the hosts have changed.
+ * One member's role as a host for one named set of shards. It reconciles the shards that it has with those that it
+ * should have, in steps called passes. When one shard has changed, a pass checks only that shard. When the list of
+ * hosts has changed, it checks all shards.
  */
 export class ShardHost {
   readonly copies: Copies;
@@ -136,7 +140,10 @@ export class ShardHost {
     return !hosts.view.hosts.some(({ name, stage }) => name !== port.node && stage === STAGE.host);
   }
 
-  /** True while this host waits for its `minUptimeMs` or its store, while other hosts have the shards. */
+  /**
+   * True while this host is on standby (see Standby): it leaves the shards to other hosts until its `minUptimeMs` has
+   * passed and its store works.
+   */
   get isWarming(): boolean {
     const { hosts, port } = this.#context;
     return hosts.view.warming.some(({ name }) => name === port.node);
@@ -206,8 +213,9 @@ export class ShardHost {
   }
 
   /**
-   * Infers the storage of an older host from its offer, because hosts of earlier releases do not announce it. An offer
-   * carries a state only if its sender has no store. This host excludes itself if its own storage differs.
+   * Infers the storage of a host of an earlier release from its offer, because such hosts do not announce their
+   * storage. An offer carries a state only if its sender has no store. This host excludes itself if its own storage
+   * differs.
    */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
@@ -367,7 +375,7 @@ export class ShardHost {
     }
     if (!hasQuorum) copies.suspend(copy);
     if (copy.isBusy) {
-      // Do not drop a copy that is open or closing, because it still has to get its `lose`.
+      // Do not drop a copy that is open or closing, because `lose` must still be called for it.
       if (discard === 'timeout' && copy.phase !== 'open' && copy.phase !== 'closing') copies.drop(copy, discard);
     } else if (copy.phase === 'open' && (discard || copy.isSuspended)) void copies.work(copy, () => copies.close(copy));
     else if (discard) copies.drop(copy, discard);

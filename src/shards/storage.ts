@@ -1,7 +1,7 @@
 // The storage of a host says where it keeps the state of its actors. All hosts must agree on it. Otherwise an actor
 // that one host has stored would start empty on another.
 
-/** Values of `storage` in a record. A value above `store` also means a store, and is the identity of that store. */
+/** Values of `storage` in a host record. A value above `store` also means a store, and identifies which one. */
 export const STORAGE = { memory: 1, store: 2 } as const;
 
 /** False when two hosts are known to keep state in different places. */

@@ -19,13 +19,13 @@ export interface ShardGain {
    * host's lease, so read it before each side effect.
    */
   readonly signal: AbortSignal;
-  /** Drops the shard at once, without `lose`. Call it when your database has refused its fencing token. */
+  /** Drops the shard at once, without `lose`. Call it when your database has refused this shard's fencing token. */
   readonly abandon: () => void;
 }
 
 /** The argument of a singleton's `gain`. */
 export interface FencedGain extends ShardGain {
-  /** A fencing token: a safe integer that is higher for each later owner. It needs a `bigint` column. */
+  /** A fencing token: a safe integer that is higher for each later owner. In SQL, store it in a `bigint` column. */
   readonly token: number;
 }
 
@@ -54,7 +54,10 @@ export interface InterceptedCall {
   readonly key: string;
   /** Name of the calling member. */
   readonly from: string;
-  /** Headers that the caller's interceptor adds before next() reach the owner. Actors name their method in `method`. */
+  /**
+   * The call's headers. Those that an interceptor on the caller's side adds before next() are sent to the owner. For a
+   * call of an actor, the header `method` names the method.
+   */
   readonly headers: Record<string, string>;
 }
 
@@ -65,7 +68,10 @@ export type CallInterceptor = (call: InterceptedCall, next: () => Promise<unknow
 export interface ShardConflict {
   /** The shard. */
   readonly id: number;
-  /** False when one copy started empty, so that no call is in both. True when they diverged later, as in a handoff. */
+  /**
+   * False when one copy started empty, so that no call has affected both. True when the copies diverged from a common
+   * state, as can happen in a handoff.
+   */
   readonly hasCommonHistory: boolean;
   /** Reports a part of `loser` that `merge` leaves out. It counts as lost state, and goes to `onLoss`. */
   readonly discard: (state: Uint8Array) => void;
@@ -120,8 +126,8 @@ export interface SingletonOptions<S = unknown> {
 /** Options of `cluster.singleton()`. */
 export interface FencedOptions<S = unknown> extends Omit<SingletonOptions<S>, 'gain'> {
   /**
-   * Opens the singleton. If there is no `answer` and no `lose`, it runs the job itself. A member without `gain` only
-   * makes calls.
+   * Opens the singleton. Without `answer` and `lose`, the singleton is a job, and `gain` is the function that runs it.
+   * A member without `gain` only makes calls.
    */
   readonly gain?: ((gain: FencedGain) => Awaitable<S>) | undefined;
 }
@@ -140,7 +146,10 @@ export interface Drained {
   readonly dropped: number;
 }
 
-/** Only an open shard answers. One in `doubt` waits until it was compared with other hosts' copies. */
+/**
+ * Only an open shard answers calls. A shard in `doubt` may have been replaced by another host, and waits until it has
+ * been compared with the other hosts' copies.
+ */
 export type ShardPhase = 'opening' | 'open' | 'closing' | 'packed' | 'offered' | 'doubt';
 
 /** A shard that is not open at its target. */
@@ -218,7 +227,7 @@ export interface ShardCounters {
   handedOver: number;
   /** Shards that it has closed without a handoff, including empty and abandoned ones. */
   dropped: number;
-  /** States that it has discarded. Each is in a warning HEARSAY_SHARD_LOST. */
+  /** States that this host has discarded. Each is reported in a HEARSAY_SHARD_LOST warning. */
   statesLost: number;
   /** Conflicts that `merge` has resolved here. */
   merged: number;
@@ -228,7 +237,7 @@ export interface ShardCounters {
   malformed: number;
 }
 
-/** This member's state and counters for one name of shards() or singleton(). */
+/** This member's state and counters for one named set of shards, or for one singleton. */
 export interface ShardStats extends Readonly<ShardCounters> {
   /** The name that was given to shards() or singleton(). */
   readonly name: string;

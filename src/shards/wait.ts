@@ -6,7 +6,7 @@ import { surveyStatus } from './status.ts';
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 400;
 /**
- * A wait that lasts this long logs a warning that says what it waits for, ms. The warning is repeated each time the
+ * When a wait has lasted this long, ms, a warning says what it is waiting for. The warning is repeated each time the
  * wait's duration has doubled.
  */
 const WARNING_MS = 10_000;

@@ -34,8 +34,8 @@ const TUNING = asIs(Object.keys(PROFILES.lan({ name: '', address: { ip: new Uint
 const SHARES = ['loss', 'duplication', 'reordering', 'brokenStreams'] as const;
 
 /**
- * Throws one ERR_ARGUMENT_INVALID that lists every problem. Without this check, a test with a misspelt fault
- * would test nothing.
+ * Throws one ERR_ARGUMENT_INVALID that lists every problem. Without this check, a misspelt option would be ignored, and
+ * the test would pass without its intended fault.
  */
 export function checkOptions({ seed = 1, network = {}, ...others }: SimulationOptions): void {
   readOptions('tuning', others.tuning, TUNING);

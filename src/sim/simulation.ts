@@ -302,8 +302,8 @@ export class Simulation {
 
   /**
    * Ends a process without notifying the others. By default it falls silent, as after a loss of power. With
-   * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash. The
-   * signals of its shards and jobs abort.
+   * `closeSockets`, its operating system closes its connections, as after `kill -9`, so the others observe a crash. In
+   * both cases the abort signals of its shards and jobs fire.
    */
   crash(name: string, options?: { readonly closeSockets?: boolean | undefined }): void {
     const node = this.node(name);
@@ -358,9 +358,9 @@ export class Simulation {
   }
 
   /**
-   * Lets the present nodes share this many cores, or a fraction of one. Each turn of an engine, each packet and each
-   * write to a stream then takes time, in which the other nodes wait. Change `cores` of the result to overload the
-   * cluster.
+   * Makes the existing nodes share this many CPU cores; fractions are allowed. Each turn of an engine, each packet and
+   * each write to a stream then takes CPU time, during which the other nodes wait. To overload the cluster, lower
+   * `cores` on the returned object.
    */
   shareCpu(cores: number): CpuBudget {
     if (!(cores > 0)) throw new HearsayError('ERR_ARGUMENT_INVALID', `cores: expected a number above 0, got ${cores}`);
@@ -530,8 +530,7 @@ export class Simulation {
 }
 
 /**
- * Calls a condition and checks its type. An async function would always be true, because its promise counts
- * as true.
+ * Calls a condition and checks the type of its result. This catches async conditions, whose promise is always truthy.
  */
 function isTrue(condition: () => boolean): boolean {
   const answer: unknown = condition();

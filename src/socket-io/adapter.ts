@@ -25,8 +25,8 @@ export interface Namespace {
 
 /**
  * The adapter of one namespace. The base class implements requests between servers and their responses. However, it
- * applies an operation to local clients only after an await. So this class overrides the methods that affect local
- * clients, and applies those operations synchronously.
+ * applies an operation to local clients only after an await. This class overrides those methods, so that local clients
+ * are affected synchronously.
  */
 export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpoint {
   protected override readonly uid: string;
@@ -74,7 +74,7 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     return Promise.resolve(local.disconnectSockets.call(this, opts, close));
   }
 
-  /** fetchSockets() and broadcasts with acknowledgements call it to learn whom they wait for. */
+  /** fetchSockets() and broadcasts with acknowledgements call this to learn how many servers they must wait for. */
   override async serverCount(): Promise<number> {
     if (this.#bus.servers.discovery) await this.#bus.servers.discovery;
     this.#includeAllServers();
@@ -142,8 +142,8 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
   }
 
   /**
-   * Sends an operation to the other servers. Call it before applying the operation locally, because local listeners may
-   * emit events of their own.
+   * Sends an operation to the other servers. Call it before applying the operation locally. Local listeners may emit
+   * events of their own, which would otherwise reach the other servers first.
    */
   #forward(type: MessageType, { rooms, except = new Set(), flags }: BroadcastOptions, fields: object): void {
     if (flags?.local) return;

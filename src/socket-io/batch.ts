@@ -19,14 +19,16 @@ export type Envelope = ClusterMessage | ClusterResponse;
 export interface Batch {
   /** Random for each server, so it identifies the sender's process. */
   readonly sender: string;
-  /** Counts the sender's broadcasts from 1. 0 for responses. */
+  /** The number of this batch among the sender's broadcasts, starting at 1. 0 for a batch of responses. */
   readonly sequence: number;
   readonly messages: readonly Envelope[];
 }
 
 /** A message that is ready to be sent. */
 export interface Entry {
-  /** For a plain event: its sender and recipients, which consecutive events often share. Otherwise NO_HEAD. */
+  /**
+   * For a plain event: its sender and recipients, which consecutive events often share. For other messages: NO_HEAD.
+   */
   readonly head: string;
   /** The event's arguments or the whole message, then the list of attachments. */
   readonly text: string;
@@ -53,7 +55,10 @@ export function entryOf(message: Envelope): Entry {
   return { head, text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
 }
 
-/** Arguments as another server would receive them. Throws what JSON.stringify() throws. */
+/**
+ * Returns a deep copy of the arguments, in the form in which another server would receive them. Throws what
+ * JSON.stringify() throws.
+ */
 export function copyOf(args: readonly unknown[]): unknown[] {
   const found: [Path, Uint8Array][] = [];
   const copy = JSON.parse(JSON.stringify(withoutBinary(args, [], found))) as unknown[];
@@ -169,7 +174,7 @@ function attach(root: unknown, path: readonly unknown[], bytes: Uint8Array): boo
   return false;
 }
 
-/** Checks what the base class of the adapter reads without checking. */
+/** Validates the fields of a message that the adapter's base class reads without validating them itself. */
 function isEnvelope(message: unknown): message is Envelope {
   if (!isObject(message) || !isId(message['uid']) || typeof message['nsp'] !== 'string') return false;
   const data = isObject(message['data']) ? message['data'] : undefined;

@@ -44,8 +44,8 @@ export class Bus {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
     const greet = ({ name }: Member): void => {
-      // When a member returns, ask it for its server's id. If it was only paused, its server does not know that we have
-      // dropped it, and will not announce itself again at once.
+      // When a member returns, ask it for its server's id. If the member was only paused, its server does not know that
+      // we have forgotten it, and so would not announce itself until its next heartbeat.
       if (this.#last.has(name)) void this.servers.discover([name]);
       announce();
     };

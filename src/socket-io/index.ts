@@ -9,7 +9,7 @@ import { Bus } from './bus.ts';
 export interface AdapterOptions {
   /** Servers with the same topic share their rooms. Default 'socket.io'. */
   readonly topic?: string | undefined;
-  /** Gets the warning HEARSAY_SOCKET_IO. Default: it is a warning of the process. */
+  /** Receives the warning HEARSAY_SOCKET_IO. Default: the warning is emitted as a process warning. */
   readonly logger?: Pick<Logger, 'warn'> | undefined;
 }
 
@@ -36,7 +36,8 @@ export function createAdapter(cluster: Cluster, options: AdapterOptions = {}): (
     const namespace = given as Namespace;
     const { server } = namespace;
     const open = byTopic.get(topic) ?? { server, bus: new Bus(cluster, topic, logger, () => byTopic.delete(topic)) };
-    // A member does not receive its own broadcasts, so two servers on it would not hear each other.
+    // Refuse a second server with this topic. A member does not receive its own broadcasts, so two servers on one
+    // member would not hear each other.
     if (open.server !== server)
       throw invalid(
         `topic: another Socket.IO server of this member uses ${JSON.stringify(topic)}; choose another topic`,

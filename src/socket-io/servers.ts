@@ -12,7 +12,7 @@ import type { Envelope } from './batch.ts';
 const SERVER_ID = /^server-[\da-f]{8}$/;
 /** A server that is silent for this long is assumed to have closed, ms. Servers send a heartbeat every 5 s. */
 const SILENCE_MS = 10_000;
-/** Longest time for which a new server's requests wait until it knows the others, ms. */
+/** The longest time that a new server delays its requests while it discovers the other servers, ms. */
 const DISCOVERY_MS = 2000;
 
 /** The other Socket.IO servers on a topic, whatever their namespaces. */

@@ -26,8 +26,8 @@ export interface MapChange {
 }
 
 /**
- * Turns the changes of records into the changes that a program sees, and holds them until the store's operation is
- * complete. So a listener may write, and all listeners get all changes in the same order.
+ * Turns changes of records into the changes that a program sees, and holds them back until the store's operation is
+ * complete. A listener can therefore safely write to the map, and all listeners get all changes in the same order.
  */
 export class MapChanges {
   readonly #store: MapStore;
@@ -73,7 +73,10 @@ export class MapChanges {
     this.defer(() => this.#emit(change));
   }
 
-  /** Notes a change of a set element. An element has a tag for each addition, and is removed when its last tag is. */
+  /**
+   * Notes a change of a set element. Each addition of an element creates a tag, and the element is removed when its
+   * last tag is removed.
+   */
   #noteElement({ key, type, node, isLocal }: StoreChange): void {
     const [name, element] = [key.group.slice(), MapSet.elementIn(key.rest.slice()) as Uint8Array];
     const isAbsent = (): boolean => this.#store.versions(SPACE.set, name, element).size === 0;

@@ -15,8 +15,8 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The maximum number of writers in the version vector of a register's value. The vector hides an overwritten value, and
- * is needed only until that value's tombstone arrives. Old writers can therefore be dropped from it.
+ * The maximum number of writers in the version vector of a register's value. The vector serves to hide the values that
+ * this value has overwritten, but only until their tombstones arrive. Old writers can therefore be dropped from it.
  */
 const VECTOR_MAX = 16;
 
@@ -35,8 +35,9 @@ class Part {
 }
 
 /**
- * A counter to which all nodes add (PN-counter). Each process has its own pair of sums, and the value is the total of
- * all. The sums of former processes are compacted after `retentionMs`.
+ * A counter to which all nodes can add (PN-counter). Each process keeps its own sum of increments and sum of
+ * decrements, and the counter's value is the total over all processes. The sums of former processes are compacted after
+ * `retentionMs`.
  */
 export class Counter extends Part {
   /** The sum of all additions that have reached this node. */
@@ -63,8 +64,8 @@ export class Counter extends Part {
 }
 
 /**
- * A set of byte strings (OR-set). Each add() has its own tag. So an element that is added again survives a
- * deletion by a node that had not seen this add().
+ * A set of byte strings (OR-set). Each add() creates a unique tag, and a deletion removes only the tags that its node
+ * has seen. So when an add() and a deletion of the same element are concurrent, the element stays.
  */
 export class MapSet extends Part {
   /** Adds an element (bytes, or text as UTF-8). Throws ERR_MAP_LIMIT. */
@@ -220,8 +221,8 @@ function vectorAfter(siblings: readonly Sibling[]): [writer: string, sequence: n
 }
 
 /**
- * The values that a register has lost and gained by a change of one record, which the store has just made. The values
- * are copies. `previous` is the payload that the record had.
+ * Returns the values that a register has lost and gained through the change that the store has just made to one record.
+ * The values are copies. `previous` is the record's payload before the change.
  */
 export function registerChangeOf(
   store: MapStore,

@@ -36,8 +36,8 @@ export interface MapOptions {
    */
   readonly strategy?: StrategyName | undefined;
   /**
-   * Direction of the records in exchanges that this node opens. Default 'pushPull'. The others are for
-   * comparison with the literature.
+   * The direction in which records flow in the exchanges that this node opens. Default 'pushPull'. The other modes
+   * exist only for comparisons with published results.
    */
   readonly mode?: ExchangeMode | undefined;
   /** How often new records are sent to other members, ms. Default 200. */
@@ -55,7 +55,10 @@ export interface MapOptions {
   readonly clockDriftMaxMs?: number | undefined;
   /** How often nodes compare their tombstones, ms. Default 30,000. */
   readonly certificateIntervalMs?: number | undefined;
-  /** How many members keep a dormant copy of a tombstone after all members have seen the tombstone. Default 4. */
+  /**
+   * After all members have seen a tombstone, most delete it, but this many keep a dormant copy in case a member returns
+   * with the deleted value. Default 4.
+   */
   readonly retentionSites?: number | undefined;
   /**
    * How long a dormant tombstone is kept, and the age at which the parts of a counter are compacted, ms. Default seven
@@ -69,11 +72,12 @@ export interface MapOptions {
    * Without a secret they could choose keys whose hashes collide, which makes the map slow.
    */
   readonly secret?: Uint8Array | string | undefined;
-  /** True: only members of the same zone share the map. Each zone then has its own. Default false. */
+  /** If true, only members of the same zone share the map, so each zone has a separate map. Default false. */
   readonly isLocal?: boolean | undefined;
   /**
-   * Prefers near members for exchanges. `of` returns the distance of a member (for example its round trip),
-   * and `exponent` is the a in distance^-a, 1 to 2. Default: all members are equally likely.
+   * Makes exchanges prefer near members. `of` returns the distance of a member (for example its round trip). A member
+   * is chosen with a probability proportional to distance^-exponent, where `exponent` is 1 to 2. Default: all members
+   * are equally likely.
    */
   readonly distance?: { readonly exponent: number; readonly of: (member: string) => number } | undefined;
 }

@@ -187,8 +187,8 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #confirm(nowMs: number): void {
-    // Start the poll for the coming suspicion now, because the acks of far or busy members need more time than the
-    // suspicion lasts.
+    // Start the majority poll now, before the suspicion that will use it. The suspicion alone is too short for distant
+    // or busy members to answer the poll.
     this.#poll = this.port.polls.open(nowMs, this.slot);
     this.endAt(nowMs + confirmingMs(this.port.context.config));
     this.stepAt(nowMs);

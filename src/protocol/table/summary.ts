@@ -11,8 +11,8 @@ interface Table {
 }
 
 /**
- * Keeps a result that is calculated from the whole member table. Unknown senders can make us need it with
- * every message, so it must not be calculated each time.
+ * Caches a result (the summary) that is calculated from the whole member table. Every message from an unknown sender
+ * may need that result, so calculating it each time would let such senders overload us.
  */
 export class Summary<T> {
   readonly #table: Table;

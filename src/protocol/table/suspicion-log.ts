@@ -17,12 +17,15 @@ export interface SuspicionRecord {
   readonly shortestMs: number;
   /** How the suspicion ended, or that it is still running. */
   readonly outcome: SuspicionOutcome;
-  /** True when an observed crash has ended it, not a timeout. Absent if the member does not report it. */
+  /**
+   * True when the suspicion ended because the suspect's crash was observed, not by a timeout. Absent if the member that
+   * keeps this log does not report it.
+   */
   readonly hasCrashed?: boolean;
   readonly steps: SuspicionStep[];
 }
 
-/** The suspicions of the last hour. They show why members were declared dead here, or why not. */
+/** The suspicions of the last hour. They show why this node did or did not declare a member dead. */
 export class SuspicionLog {
   readonly #self: string;
   /**
@@ -60,8 +63,8 @@ export class SuspicionLog {
   }
 
   /**
-   * Records that a suspicion has ended, or that a member has failed without one. `by` is undefined when the suspect
-   * itself has ended it.
+   * Records that a suspicion has ended, or that a member has failed without being suspected here. `by` is the member
+   * that ended the suspicion, or undefined when the suspect itself did.
    */
   ended(
     nowMs: number,

@@ -7,11 +7,12 @@ export interface SuspicionLimits {
 }
 
 /**
- * A running suspicion: who accuses, and when it ends if nobody refutes (protocol §12). It has no timer
- * itself: the detector schedules `deadlineMs`, and ignores timers whose token is not `token`.
+ * A running suspicion: who accuses the suspect, and when the suspicion expires unless it is refuted (protocol §12).
+ * This class runs no timer. The failure detector schedules one for `deadlineMs`, and ignores timers whose token is not
+ * `token`.
  *
- * Invariants: confirmations <= wanted. There are at most wanted + 1 accusers. deadlineMs is never before the
- * start plus minMs, and confirmations only bring it closer.
+ * Invariants: confirmations <= wanted. There are at most wanted + 1 accusers. deadlineMs is never before the start plus
+ * minMs, and confirmations only bring it closer.
  */
 export class Suspicion {
   readonly startMs: number;
@@ -47,14 +48,14 @@ export class Suspicion {
   isPostponed = false;
   /** True when the timer of a reminder has fired late. */
   wasLate = false;
-  /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
+  /** True when our own probe of the suspect has failed. False when we have only heard of the suspicion from others. */
   isOwn = false;
   /** True once the suspect has failed to answer us, in a probe or in the check of an accusation. */
   isChecked = false;
 
   /**
-   * `n` is the number of table entries of any status. `accuser` does not count as a confirmation. With
-   * `fixedMs` the duration does not depend on n and the confirmations (fast profile).
+   * `n` is the number of members in the table, whatever their status. `accuser` does not count as a confirmation. The
+   * fast profile passes `fixedMs`, a duration that depends on neither `n` nor the confirmations.
    */
   constructor(startMs: number, accuser: string, n: number, limits: SuspicionLimits, fixedMs?: number) {
     this.startMs = startMs;

@@ -9,7 +9,7 @@ export function configureTable(table: MemberTable, seed: number, defaultPort: nu
   new Float64Array(table.arena, TABLE.deadReclaimMs, 1)[0] = deadReclaimMs;
 }
 
-/** From now on the table accepts the death of this member instead of refuting it. */
+/** From now on, the table accepts a dead message about this node itself, instead of refuting it. */
 export function markLeaving(table: MemberTable): void {
   table.u32[TABLE.leaving >>> 2] = 1;
 }

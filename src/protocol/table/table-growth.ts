@@ -10,9 +10,11 @@ import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import type { Context } from './context.ts';
 
 /**
- * A large table or interner grows to this many members in one step, because copying it again later would stall the
- * engine. Memory that is never written costs nothing. For each member, an interner then gets heap space for one block
- * of every size that a name or profile can need. So its heap never fills, however the lengths of metadata change.
+ * Once a table or an interner is large (see LARGE), it grows to LEAP.members in one step, because copying it again
+ * later would stall the engine. Memory that is never written costs nothing.
+ *
+ * An interner then also gets LEAP.bytes of heap per member: one block of every size that a name or profile can need. So
+ * its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** The sizes from which a table (rows) and an interner (ids) count as large. */
@@ -22,8 +24,9 @@ const LARGE = { rows: 32_768, ids: 16_384 } as const;
 const USUAL_BYTES = 64;
 
 /**
- * Reserves capacity for the members of a long list at once. Doubling would copy everything several times, and other
- * threads keep each outgrown arena until their next garbage collection.
+ * Reserves capacity for all members of a long list in one step. Growing by repeated doubling would copy everything
+ * several times. It would also waste memory, because other threads keep each outgrown arena until their next garbage
+ * collection.
  */
 export function reserveTable({ config, kernels, unverified }: Context, members: number): void {
   const { table, names, profiles } = kernels;
@@ -42,7 +45,7 @@ export function reserveTable({ config, kernels, unverified }: Context, members: 
   moveTable(kernels, before, { capacity, nameCapacity: nameCapacityOf(kernels) });
 }
 
-/** Enlarges what a merge needs (NEED). Returns false when the limit of members is reached. */
+/** Grows the resource that a merge has run out of. `need` is a value of NEED. Returns false at the limit of members. */
 export function growTable({ config, kernels, unverified }: Context, need: number): boolean {
   const { table, names, profiles } = kernels;
   const before = { names: names.arena, profiles: profiles.arena };
@@ -94,7 +97,7 @@ function grow(interner: Interner, membersMax: number): void {
   const ids = u32[HEADER.live >>> 2] as number;
   const usedBytes = internerUsedBytes(interner.arena);
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
-  // Leave one spare id, because a member that changes needs a second id for a moment.
+  // Leave one spare id, because a member whose profile changes briefly holds both the old id and the new one.
   const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
   interner.setArena(
     grownInternerArena(interner.arena, {

@@ -26,8 +26,8 @@ const ADDRESSES_MIN = 4096;
 const SEARCHES_MAX = 8;
 
 /**
- * USUAL_BYTES is the usual size of a member's name and profile together. The table counts as having long rows when
- * their total size exceeds the usual one by LONG_BYTES.
+ * USUAL_BYTES is the usual size of one member's name and profile together. `hasLongRows` is true when all names and
+ * profiles together exceed their usual size by LONG_BYTES.
  */
 const USUAL_BYTES = 64;
 const LONG_BYTES = 1048576;
@@ -35,8 +35,8 @@ const LONG_BYTES = 1048576;
 const NO_META = new Uint8Array(0);
 
 /**
- * Reads the member table. Only here does the engine know the layout of a row. It changes nothing that
- * others can see, and copies or decodes nothing until it is asked to.
+ * Reads the member table. This is the only place where the engine depends on the layout of a row. The view makes no
+ * changes that others can see, and copies or decodes a field only when it is asked for that field.
  */
 export class TableView {
   readonly #kernels: EngineKernels;
@@ -117,9 +117,9 @@ export class TableView {
     return this.#row(slot, ROW.nameId) !== 0;
   }
   /**
-   * Distinguishes the members, and the processes of a member, that use a slot one after the other; 0 for a free slot.
-   * Code that keeps a slot beyond the present turn must keep its generation too. Interned ids cannot be used instead:
-   * like slots, they are reused as soon as their member is removed.
+   * A number that changes whenever the slot gets another member, or a new process of the same member; 0 for a free
+   * slot. Code that keeps a slot beyond the present turn must keep its generation too, to detect such reuse. Interned
+   * ids cannot serve this purpose: like slots, they are reused as soon as their member is removed.
    */
   generation(slot: number): number {
     return this.isUsed(slot) ? (this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1 : 0;
@@ -174,7 +174,7 @@ export class TableView {
     return this.#f64[(this.#at(slot) + ROW.statusSinceMs) >>> 3] as number;
   }
 
-  /** True when somebody claims other metadata of the member (ROW_FLAG.disputed). Clears the flag. */
+  /** True when an update has claimed different metadata for the member (ROW_FLAG.disputed). Clears the flag. */
   takeDispute(slot: number): boolean {
     const { u8 } = this.#kernels.table;
     const at = this.#at(slot) + ROW.flags;
@@ -255,8 +255,8 @@ export class TableView {
   }
 
   /**
-   * The first slot from `from` on whose member announced the fast profile, whatever its status; -1 when there is none.
-   * It skips other members in a tight loop, so that a hundred thousand spoofed members cannot stall the engine.
+   * The first slot at or after `from` whose member announced the fast profile, whatever its status; -1 when there is
+   * none. It skips other members in a tight loop, so that a hundred thousand spoofed members cannot stall the engine.
    */
   nextFast(from: number): number {
     const { rowsOffset, u32 } = this.#kernels.table;
@@ -335,9 +335,9 @@ export class TableView {
   }
 
   /**
-   * Slot of the member at an address, -1 when there is none. A member that has failed or left counts only
-   * when no other one is there now. Sockets report IPv4 peers with 4 bytes, but members may announce 16
-   * (protocol §9.1).
+   * Slot of the member at an address, -1 when there is none. A dead or left member is returned only if no living member
+   * has the address. Both forms of an IPv4 address match, because sockets report it with 4 bytes, but members may
+   * announce it with 16 (protocol §9.1).
    */
   slotAt(address: Address): number {
     const { changeCount } = this;
@@ -363,8 +363,9 @@ export class TableView {
   }
 
   /**
-   * The first slot from `from` on whose IP and port end with the same bytes as those of this address; -1 when there is
-   * none. The loop makes no calls, because each packet of an unverified member may need it.
+   * A quick prefilter for a search by address. Returns the first slot at or after `from` whose IP and port have the
+   * same last bytes as those of this address, or -1. The loop calls no functions, because it may run for each packet
+   * from an unverified member.
    */
   #nextLike(from: number, { ip, port }: Address): number {
     const { profiles, table } = this.#kernels;
@@ -475,8 +476,8 @@ export class TableView {
   }
 
   /**
-   * All slots are below this number; check each with isUsed(). This order is the order in memory, so it is
-   * faster than the probe order.
+   * All slots are below this number; check each with isUsed(). Iterating by slot number follows the order in memory, so
+   * it is faster than iterating in probe order.
    */
   get slotsEnd(): number {
     return this.#word(TABLE.rowTop);
@@ -503,8 +504,8 @@ export class TableView {
 /** A key for an IP. Both forms of an IPv4 address have the same key. */
 function hostKey(bytes: Uint8Array, at: number, length: number): number | string {
   if (length === 4) {
-    // Return a signed number, which V8 stores as a small integer. This matters because the key is calculated for each
-    // member of a table with up to a hundred thousand.
+    // Return a signed 32-bit number, which V8 stores without boxing. This matters because a key may be calculated for
+    // each of a hundred thousand members.
     return (
       ((bytes[at] as number) << 24) |
       ((bytes[at + 1] as number) << 16) |

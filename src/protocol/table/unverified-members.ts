@@ -12,9 +12,7 @@ const CAPACITY_MIN = 1024;
 /** How many unverified members are evicted at a time, and how often, ms. An eviction costs up to 10 ms. */
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
-/**
- * While we are flooded: probes of unverified members per protocol period, in addition to the regular probe.
- */
+/** Extra probes of unverified members per protocol period, while this node is flooded (see UnverifiedMembers). */
 export const UNVERIFIED_PER_PERIOD = 16;
 
 /**
@@ -55,8 +53,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * The number of members as used in all formulas. While we are flooded, unverified members make up at most half of
-   * this number.
+   * The cluster size for the protocol's formulas. While we are flooded, it is capped at twice the number of members
+   * that we have heard from.
    */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
@@ -73,7 +71,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * True for a member that probably does not exist: we have never heard from it, and most such members do not answer.
+   * True when the member probably does not exist: it is unverified, and we are flooded with unverified members that do
+   * not answer.
    */
   isLikelySpoofed(slot: number): boolean {
     return this.#isFlooded && this.isUnverified(slot);
@@ -134,8 +133,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * Call this when an unverified member has just been declared dead. It need not be remembered, so its row can be
-   * reused.
+   * Call this when an unverified member has just been declared dead. It backdates the death, so that the row can be
+   * removed and reused without the usual retention time.
    */
   forget(slot: number): void {
     const { arena, rowsOffset } = this.#kernels.table;

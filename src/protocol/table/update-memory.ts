@@ -19,7 +19,10 @@ interface Change {
   readonly more: number;
 }
 
-/** The latest updates that this member has received, with their times: those of the journal, and broadcasts. */
+/**
+ * The latest updates that this member has received, with their times: changes of members (from the member table's
+ * journal), and broadcasts.
+ */
 export class UpdateMemory {
   readonly #table: MemberTable;
   readonly #members: Pick<TableView, 'textOf'>;
@@ -39,7 +42,10 @@ export class UpdateMemory {
     return changedMs(this.#table);
   }
 
-  /** Call this before members are removed, because their name ids are used again. */
+  /**
+   * Copies the names of the journal's entries. Call this before members are removed, because their name ids are then
+   * reused.
+   */
   keepNames(): void {
     const end = journalEnd(this.#table);
     for (let n = end - Math.min((end - this.#namedEnd) >>> 0, JOURNAL.entries); n < end; n++)

@@ -13,7 +13,7 @@ const PAUSE_MS = 20;
  */
 const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
-/** This many relays of each other zone get each update, each from a different relay of our zone. */
+/** Each update goes to this many relays in every other zone. A different relay of our zone sends each copy. */
 const COPIES = 2;
 
 /**

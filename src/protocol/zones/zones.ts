@@ -24,9 +24,9 @@ interface Zone {
 }
 
 /**
- * Divides the members into zones (protocol §27). A node deals with the members of its own zone and with those that have
- * none. The oldest living members of each zone are its relays: they forward the local zone's updates to the relays of
- * the other zones. There is no election: each member reads the relays from its own table.
+ * Divides the members into zones (protocol §27). A node probes and gossips only with the members of its own zone, and
+ * with members that have no zone. The oldest living members of each zone are its relays: they forward that zone's
+ * updates to the relays of the other zones. There is no election: each member reads the relays from its own table.
  */
 export class Zones implements ZoneScope {
   readonly isPart = true;
@@ -34,7 +34,7 @@ export class Zones implements ZoneScope {
   readonly #members: TableView;
   readonly #unverified: UnverifiedMembers;
   readonly #prng: Prng;
-  /** The bit of the layer that all members with a zone have. */
+  /** The bit of the layer `zones`, which every member with a zone announces. */
   readonly #layerBit: number;
   readonly #profileZones: ProfileZones;
   readonly #zones = new Map<string, Zone>();
@@ -98,8 +98,8 @@ export class Zones implements ZoneScope {
   }
 
   /**
-   * Only the members of a zone decide which of them has failed. Members of other zones only pass that decision on.
-   * Members without a zone may be far away, so their accusations do not count.
+   * A member's failure is decided only by the members of its own zone. Members of other zones merely pass that decision
+   * on. Accusations by members without a zone do not count, because those members may be far away.
    */
   believes(kind: number, subject: number, accuser: number): boolean {
     const zone = this.#zoneIn(subject);

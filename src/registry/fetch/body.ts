@@ -30,9 +30,9 @@ function isStream(body: unknown): boolean {
 }
 
 /**
- * Returns a copy of the request, or undefined when its body comes from a stream. The copy uses the mode 'no-cors',
- * which the Fetch standard refuses exactly for stream bodies. Bun and Deno do not enforce that rule, so there this test
- * detects nothing.
+ * Returns a copy of the request, or undefined when its body comes from a stream. To tell the two apart, the copy uses
+ * the mode 'no-cors', which the Fetch standard refuses for stream bodies and for no others. Bun and Deno do not enforce
+ * that rule, so a stream body goes undetected there.
  */
 function withoutStream(request: Request): Request | undefined {
   try {
@@ -42,7 +42,10 @@ function withoutStream(request: Request): Request | undefined {
   }
 }
 
-/** The bytes of a stream that ends within this turn of the event loop, else a stream with the same data. */
+/**
+ * Returns the body as bytes if its stream ends within this turn of the event loop. Otherwise returns a stream with the
+ * same data.
+ */
 async function peeked(body: ReadableStream<Uint8Array>): Promise<Body> {
   const [ahead, whole] = body.tee();
   const reader = ahead.getReader();

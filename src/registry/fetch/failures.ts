@@ -17,7 +17,7 @@ const CALLER_CODES = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MIS
 const UNSENT_CODES = /^UND_ERR_CONNECT_TIMEOUT$|^UNABLE_TO_|^CERT_|_CERT(_IN_CHAIN)?$|^ERR_TLS_CERT_ALTNAME_INVALID$/;
 const CLOSED_CODES = /^(UND_ERR_SOCKET|ECONNRESET|EPIPE)$/;
 
-/** Bun gives errors of connecting and of an open connection the same codes, so the text decides. */
+/** Bun uses the same error codes for a failed connect and for a broken connection, so match the message instead. */
 const BUN_UNSENT = /^(\w+: )?(Unable to connect|Was there a typo in the url or port)/;
 /** Deno's errors have only the text of its HTTP client. */
 const DENO_UNSENT = /^error sending request for url \(\S*\): client error \(Connect\)/;
@@ -35,7 +35,8 @@ export function failureOf(error: unknown): Failure {
   if (unsent.has(fields)) return 'unsent';
   // The instance's member was declared dead.
   if (fields.code === 'ERR_SERVICE_UNAVAILABLE') return 'broken';
-  // Node and Deno report a network error as the cause of a TypeError. Bun throws it itself, with the URL as `path`.
+  // Node and Deno wrap a network error in a TypeError, as its `cause`. Bun throws the network error directly, with the
+  // URL in its `path` field.
   const network = /^https?:/.test(String(fields.path)) ? fields : fields.name === 'TypeError' && fields.cause;
   if (!network || CALLER_CODES.test(String(network.code))) return 'caller';
   if (isUnsent(network)) return 'unsent';

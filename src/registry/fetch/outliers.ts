@@ -22,7 +22,8 @@ export class Outliers {
   }
 
   /**
-   * Ends a call that went badly. The streak is kept after an ejection, so one more failure ejects the instance again.
+   * Ends a call that went badly, and ejects the instance once its streak of failures reaches STREAK_MAX. The streak is
+   * kept after an ejection, so one more failure ejects the instance again.
    */
   failed(call: Call<unknown>, count = 1): void {
     const streak = this.#take(call) + count;

@@ -23,7 +23,10 @@ const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const BODY_HEADERS = ['content-type', 'content-length', 'content-encoding', 'content-language', 'content-location'];
 const CREDENTIAL_HEADERS = ['authorization', 'proxy-authorization', 'cookie'];
 
-/** Reads, checks and copies the arguments of fetch() before it returns. */
+/**
+ * Parses and checks the arguments of fetch(). They are copied before the first await, so later changes by the caller
+ * have no effect.
+ */
 export async function requestOf(url: URL, input: string | Request, init?: RequestInit): Promise<ServiceRequest> {
   const source = new Request(input, init);
   const extensions: Record<string, unknown> = {};

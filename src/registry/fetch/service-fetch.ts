@@ -71,8 +71,9 @@ export class ServiceFetch {
   }
 
   /**
-   * Follows redirects. If fetch() followed them, a refused connection to the second URL would look like a refused
-   * connection to the instance, and a POST would be sent twice.
+   * Follows redirects here instead of leaving them to fetch(). Otherwise a refused connection to the redirect's target
+   * would look like a refused connection to the instance. We would then retry a POST that the instance has already
+   * handled.
    */
   async #follow(first: ServiceRequest): Promise<Response> {
     let request = first;
@@ -96,7 +97,7 @@ export class ServiceFetch {
     throw fetchFailed('redirect count exceeded');
   }
 
-  /** Sends a request to an instance of its service, and again when it has failed and that is safe. */
+  /** Sends a request to an instance of its service. Retries after a failure if repeating the request is safe. */
   async #balance(request: ServiceRequest): Promise<[Response, Responder]> {
     const { protocol, hostname, origin, href } = request.url;
     let { call, upstream } = this.#hosts.pick(hostname);

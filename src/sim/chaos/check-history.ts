@@ -106,7 +106,7 @@ class HistoryReader {
     }
   }
 
-  /** Checks the reports and the order of broadcasts, which needs the entries of all members. */
+  /** Checks the delivery reports and the order of broadcasts. This runs last, because it needs all members' entries. */
   broadcastProblems(): string[] {
     const problems: string[] = [];
     const latest = new Map<string, number>();

@@ -16,7 +16,7 @@ export const REPAIR_MS = 90_000;
  * must arrive. The value is the default timeout of ask().
  */
 const ROLL_CALL_MS = 5000;
-/** A process that waits this long for a CPU may rightly be declared dead, ms. */
+/** If a process has waited this long for a CPU, ms, declaring it dead does not count as an error. */
 const STARVED_MS = 200;
 /**
  * Maximum number of roll calls of one checkpoint. A roll call that CPU starvation has disturbed is repeated, but the
@@ -24,8 +24,8 @@ const STARVED_MS = 200;
  */
 const ROLL_CALLS_MAX = 4;
 /**
- * Maximum number of members that call all others at a checkpoint: half of them are the youngest members, and half are
- * random.
+ * Maximum number of members that call all others at a checkpoint. Half of the callers are the youngest members, and the
+ * other half are chosen at random.
  */
 const CALLERS_MAX = 8;
 /** The pause between two comparisons of the views grows from the first value to the second, ms. */
@@ -168,9 +168,9 @@ export class ChaosRun {
   }
 
   /**
-   * Starts watching for CPU starvation, which can pause a process on a busy machine although the schedule has no such
-   * fault. The returned function reports whether some member was both declared dead and, according to the operating
-   * system, starved since this call.
+   * Starts watching for CPU starvation. On a busy machine, starvation can pause a process although the schedule has no
+   * such fault. The returned function reports whether, since this call, some member was declared dead that the
+   * operating system reports as starved.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;

@@ -22,7 +22,7 @@ export type Step =
   | { readonly kind: 'start'; readonly placement: Placement }
   | { readonly kind: 'leave' | 'kill'; readonly name: string }
   | { readonly kind: 'pause' | 'clock' | 'isolate'; readonly name: string; readonly ms: number }
-  /** A member's side is a hash of its name and `salt`, so members that start later have a side too. */
+  /** A member's side of the partition is a hash of its name and `salt`, so members that start later have a side too. */
   | { readonly kind: 'network'; readonly shape: Shape | undefined; readonly salt: number; readonly loss: number }
   | { readonly kind: 'rotate'; readonly name: string; readonly key: string; readonly isHealthy: boolean }
   | { readonly kind: 'work'; readonly ms: number }
@@ -59,8 +59,8 @@ const PAUSES_MS = [200, 1500, 8000, 40_000] as const;
  */
 const CLOCK_ERRORS_MS = [-300_000, -5000, 5000, 300_000] as const;
 /**
- * How long a process stays down, ms: shorter than failure detection takes, longer than that, or longer than the others
- * remember it.
+ * How long a process stays down, ms. The values cover three cases: it restarts before its failure is detected, after
+ * that, or after the others have forgotten it.
  */
 const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
 /** One in this many runs is encrypted, and begins with a key rotation under a fault. */

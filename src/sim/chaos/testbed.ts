@@ -4,11 +4,11 @@ import type { Operation } from './program.ts';
 /** Where a member runs. */
 export interface Placement {
   readonly name: string;
-  /** Names of the members at whose addresses it looks for the cluster. */
+  /** Names of the members whose addresses this process uses as its seeds. */
   readonly seeds: readonly string[];
   /** True when the member gets a new address instead of that of its previous process. */
   readonly isMoved?: boolean;
-  /** True: it is reached through a mapped port, and its packets are masqueraded. Real networks only. */
+  /** If true, others reach the process through a mapped port, and its packets are masqueraded. Real networks only. */
   readonly isBehindNat?: boolean;
   /** The cluster's key, as base64. Default: no encryption. */
   readonly key?: string | undefined;
@@ -22,7 +22,7 @@ export interface NetworkFaults {
   readonly loss?: number;
 }
 
-/** The `isCut` of a partition between these members and all others. */
+/** Returns an `isCut` function that partitions these members from all others. */
 export function splitOff(...side: string[]): (from: string, to: string) => boolean {
   return (from, to) => side.includes(from) !== side.includes(to);
 }

@@ -1,6 +1,6 @@
 import { nameOf, type View } from './history.ts';
 
-/** Maximum number of differing items that a problem names. */
+/** Maximum number of differing items that the description of a problem lists. */
 const NAMED_MAX = 3;
 
 /** Says how the members' lists differ from the running processes; undefined when they do not. */

@@ -6,7 +6,7 @@ import type { Checker, Simulation } from '../simulation.ts';
 /** How long a broadcast may take when nothing is wrong, ms. */
 const BOUND_MS = 10_000;
 
-/** Checks that no process gets a broadcast twice, and that one reaches all when nothing is wrong. */
+/** Checks that no process gets a broadcast twice, and that in a healthy cluster a broadcast reaches all members. */
 export class BroadcastChecker implements Checker {
   readonly name = 'broadcast';
   /** All receipts of broadcasts so far, as keys from keyOf(). */

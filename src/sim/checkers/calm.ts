@@ -65,7 +65,7 @@ export class CalmChecker implements Checker {
   }
 }
 
-/** How many packets a member sends in this time when nothing happens, including answers to them. */
+/** The packets that one member's probes and heartbeats cause in `ms` in an idle cluster, including the acks. */
 function packetsIn({ engine }: SimNode, ms: number): number {
   const { probeIntervalMs, ringIntervalMs } = engine.config;
   const ring = ringIntervalMs > 0 ? ms / ringIntervalMs + (2 * ms) / probeIntervalMs / PROOF_PERIODS : 0;

@@ -3,8 +3,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks every dead declaration of a running process. Such a death must not be reported as a crash. Also, no observer
- * may declare the same process dead more often than the limit that allow() has set.
+ * Checks the dead declarations about processes that are in fact running. Such a declaration must not report a crash.
+ * Also, no observer may declare the same process dead more often than the limit that allow() has set.
  */
 export class DeclarationChecker implements Checker {
   readonly name = 'verdicts';

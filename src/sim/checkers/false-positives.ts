@@ -10,7 +10,7 @@ export class FalsePositiveChecker implements Checker {
   readonly name = 'false positives';
   readonly #isUp: (member: string) => boolean;
   readonly #max: number;
-  /** Number of dead declarations about live members, of all observers. */
+  /** Number of dead declarations about running members, summed over all observers. */
   count = 0;
   /** The members that they were about. */
   readonly members = new Set<string>();

@@ -3,8 +3,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker } from '../simulation.ts';
 
 /**
- * Checks at every event that two running members never declare each other dead if they could reach each other
- * and a majority all along.
+ * Checks, at every event, that no running member declares another running member dead if both could reach each other,
+ * and a majority of the cluster, the whole time.
  */
 export class MajorityChecker implements Checker {
   readonly name = 'majority';

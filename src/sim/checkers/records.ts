@@ -75,8 +75,8 @@ export class RecordChecker {
       if (held && isOwners && !list.some(({ entry }) => isSameWrite(entry, held)))
         throw new Error(`owners: ${node.name} holds ${show(key)} as ${held.writer} never wrote it`);
       if (held && isAsNew(held, newest)) continue;
-      // All nodes may have collected the latest tombstone, and a node that was away may then bring an earlier one. The
-      // key is gone either way.
+      // Accept any tombstone for a deleted key, even an older one. All nodes may have collected the latest tombstone,
+      // and a node that was away may then bring back an earlier one. The key is gone either way.
       const isGone = held === undefined || held.kind === KIND.tombstone;
       if (isGone && mayBeGone(newest, list, nowMs)) continue;
       throw new Error(

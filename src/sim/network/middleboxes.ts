@@ -10,7 +10,10 @@ export function stopProxy(network: Network, node: SimNode): () => void {
   return refuse(network, node);
 }
 
-/** Lets a firewall reject everything for a node until the returned function is called. It resets connections. */
+/**
+ * Simulates a firewall that rejects all traffic to a node, and resets its open connections, until the returned function
+ * is called.
+ */
 export function rejectAt(network: Network, node: SimNode): () => void {
   for (const stream of [...node.streams]) stream.reset();
   return refuse(network, node);

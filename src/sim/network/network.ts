@@ -214,7 +214,7 @@ export function flipFlop(nodes: Iterable<string>, offMs: number, onMs: number): 
   return ({ to, nowMs }) => (affected.has(to) && nowMs % (offMs + onMs) < offMs ? 'drop' : undefined);
 }
 
-/** Gives everything to and from these nodes a delay of `extraMs`. */
+/** Gives all packets and streams to and from these nodes a delay of `delayMs`. */
 export function slow(nodes: Iterable<string>, delayMs: number): Rule {
   const affected = new Set(nodes);
   return ({ from, to }) => (affected.has(from) || affected.has(to) ? { delayMs } : undefined);

@@ -19,8 +19,9 @@ type Arrival = Uint8Array | Error | undefined;
 
 /**
  * Opens streams between nodes. A connection is established even while a process is paused, because its operating system
- * does the handshake. Then each piece is sent through the network. When a rule of the network drops a piece, it is
- * never repeated: this direction stays silent, and the deadlines of both sides have to end the stream.
+ * does the handshake. Each written chunk then travels through the network separately. A chunk that a network rule drops
+ * is never retransmitted. That direction of the stream then stays silent, and only the deadlines of the two sides end
+ * the stream.
  */
 export class StreamCourier {
   readonly #timeline: Timeline;
@@ -196,8 +197,8 @@ class SimStream implements StreamConnection {
   }
 
   /**
-   * Handles the oldest piece that is waiting. The pieces are queued separately from the timeline's steps, because after
-   * a pause the steps of a process may run in any order.
+   * Handles the oldest chunk that has arrived. Chunks wait in their own queue, not in the timeline's steps, so that
+   * they stay in order. After a pause, the steps of a process may run in any order.
    */
   #arrive(): void {
     const what = this.#arrivals.shift();

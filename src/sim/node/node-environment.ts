@@ -19,7 +19,7 @@ export interface NodeEnvironment {
   stop(): void;
 }
 
-/** Holds back everything that a node's program would get in the next `ms`. */
+/** Simulates a blocked event loop: for `ms`, all callbacks of a node's program are held back. */
 export function blockProgram(node: SimNode, ms: number, timeline: Timeline, flow: Flow): void {
   const backlog = [...(node.backlog ?? [])];
   node.backlog = backlog;

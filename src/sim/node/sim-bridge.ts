@@ -108,7 +108,8 @@ export class SimBridge implements Bridge {
     ...args: RuntimeCommands[K]['args']
   ): Promise<RuntimeCommands[K]['answer']> {
     if (!this.#isOver) return this.#environment.clock.during(this.#commands.call(name, ...args));
-    // Calls that a test makes to clean up succeed. All other calls of the dead program never return.
+    // The process has crashed. Let leave() and stop() succeed, because tests call them to clean up. All other calls
+    // never return.
     return name === 'leave' || name === 'stop'
       ? Promise.resolve(false as RuntimeCommands[K]['answer'])
       : new Promise(() => {});

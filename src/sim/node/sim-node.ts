@@ -42,7 +42,7 @@ export class SimNode {
   address: Address = NOWHERE;
   /** False after a crash. */
   isUp = false;
-  /** Incremented with each start, to recognize steps of a previous process. */
+  /** Incremented at each start of the node, so that scheduled steps of an earlier process can be recognized. */
   life = 0;
   /** When the current process began, by the node's wall clock. */
   startedMs = 0;
@@ -77,9 +77,9 @@ export class SimNode {
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
   /** @internal This node's ends of the streams on which it may still send. */
   readonly streams = new Set<{ readonly isAccepted: boolean; end(): void; destroy(): void; reset(): void }>();
-  /** @internal The streams that it accepts come from a port proxy. */
+  /** @internal True when a port proxy sits in front of the node, so that the streams it accepts come from the proxy. */
   isProxied = false;
-  /** @internal Number of faults that make its address refuse streams. */
+  /** @internal The number of active faults that make the node's address refuse streams. */
   refusals = 0;
   /** @internal Random choices of its driver. */
   readonly luck: Prng;

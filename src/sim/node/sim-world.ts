@@ -38,8 +38,8 @@ class WakeUp implements Step {
 }
 
 /**
- * The outside world for the driver of a simulated node, for one process of the node. It is a class, because closures
- * for each of 10,000 nodes would not fit into the processor's cache.
+ * The outside world as the driver of one simulated process sees it. This is a class instead of an object of closures,
+ * because separate closures for 10,000 nodes would not fit into the processor's cache.
  */
 export class SimWorld implements NodeWorld {
   readonly #node: SimNode;

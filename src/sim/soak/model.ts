@@ -39,7 +39,10 @@ export class Model {
     this.#cells.set(id, [...(this.#cells.get(id) ?? []), version]);
   }
 
-  /** True when a write of this member is ordered after all versions, whatever the clocks say. */
+  /**
+   * True when a write of this cell by `member` is certain to be ordered after all its versions, despite clock skew:
+   * each version is either the member's own, or must have reached it by now.
+   */
   mayWrite(id: string, member: string, nowMs: number): boolean {
     return (this.#cells.get(id) ?? []).every(({ by, dueMs }) => by === member || dueMs <= nowMs);
   }
@@ -49,7 +52,7 @@ export class Model {
     return [...this.#cells.values()].flat().some(({ by, dueMs }) => by === member && dueMs > nowMs);
   }
 
-  /** Forgets what no reader may see any more. `wallMs` is the time of the slowest clock. */
+  /** Forgets the versions that no reader may see any more. `wallMs` is the time of the slowest clock. */
   prune(nowMs: number, wallMs: number): void {
     for (const [id, versions] of this.#cells) {
       const due = versions.findLastIndex(({ dueMs }) => dueMs <= nowMs);

@@ -35,8 +35,8 @@ export interface SoakPlan {
   readonly hasWritingListener: boolean;
   readonly hasRegistry: boolean;
   /**
-   * True for a run that includes members of release 0.3.0. Only behaviour that this release gets right is then
-   * exercised and checked.
+   * True for a run that includes members of release 0.3.0. The run then exercises and checks only the behaviour that
+   * release 0.3.0 gets right.
    */
   readonly isMixed: boolean;
 }

@@ -37,8 +37,8 @@ export class Mirror {
   }
 
   /**
-   * Says which cell has differed from the map for over `lagMs`. Some lag is needed because the event for an expiry
-   * comes after the value has expired.
+   * Describes a cell in which this mirror has differed from the map for more than `lagMs`. Some lag must be allowed,
+   * because the event for an expiry comes after the value has expired.
    */
   problemOf(state: Cells, nowMs: number, lagMs: number): string | undefined {
     const differedMs = new Map<string, number>();

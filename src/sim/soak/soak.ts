@@ -13,9 +13,7 @@ const STEP_MS = 250;
 const DELIVERY_MS = 1000;
 /** Replaces DELIVERY_MS when writes spread by gossip, and while a member that has ended still counts as alive. */
 const SLOW_DELIVERY_MS = 6000;
-/**
- * The expiry of a value must cause its event within this time, ms. The same limit applies to the expiry of an owner.
- */
+/** After a value or an owner has expired, its 'expire' event must come within this time, ms. */
 const EXPIRY_MS = 2500;
 /** The maximum lifetime of a tombstone, ms, not counting clock skew. */
 const TOMBSTONE_MS = 45 * COLLECTOR_MS;

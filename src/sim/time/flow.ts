@@ -1,7 +1,7 @@
 import { atNextTurn } from '../../cluster/bridge/system-clock.ts';
 import type { Process, Step, Timeline } from './timeline.ts';
 
-/** The event loop runs at least once per this much virtual time, ms. */
+/** Virtual time advances by at most this much before the real event loop gets a turn, ms. */
 const SLICE_MS = 1000;
 
 /** Somebody who waits for a condition or for a virtual time. */
@@ -19,9 +19,9 @@ interface Call {
 }
 
 /**
- * Lets virtual time pass while somebody waits for it; otherwise time is paused. Whenever the program under test has
- * received something, the event loop runs once before time continues. By then all promises that could settle have
- * settled. So the program acts at the right moment, and in the same order in each run.
+ * Advances virtual time, but only while somebody waits for it to pass. Whenever the program under test has received
+ * something, the real event loop runs once before time continues, so that all promises that can settle do so. The
+ * program therefore acts at the right virtual moment, and in the same order in each run.
  */
 export class Flow {
   readonly #timeline: Timeline;
@@ -86,8 +86,7 @@ export class Flow {
     try {
       this.#advance();
     } catch (error) {
-      // A listener or a checker has thrown. Report it to everybody who waits for time to pass, or else to the
-      // process.
+      // A listener or a checker has thrown. Reject all pending waits with the error, or rethrow it if there are none.
       if (this.#waits.size === 0) throw error;
       for (const { fail } of this.#waits) fail(error);
       this.#waits.clear();

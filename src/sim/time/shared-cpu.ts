@@ -1,7 +1,9 @@
 import type { Process, Processor, Step, Timeline } from './timeline.ts';
 
-/** What the work of a node costs on one core, in µs. These are about the figures of the load test. A write to a
- * stream includes the work of its reader. */
+/**
+ * What the work of a node costs on one core, in µs. The figures are roughly those measured in the load test. The cost
+ * of a write to a stream includes the work of its reader.
+ */
 export const COST_US = { turn: 10, packet: 10, byte: 0.01, streamWrite: 100 } as const;
 
 /** The CPU cost of a datagram, µs. It is charged to both the sender and the receiver. */

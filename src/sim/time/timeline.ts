@@ -1,6 +1,9 @@
 import { EventHeap } from './event-heap.ts';
 
-/** Maximum number of steps at the same virtual time. With more, engines are probably triggering each other for ever. */
+/**
+ * Maximum number of steps at the same virtual time. More steps probably mean that engines trigger each other in an
+ * endless loop.
+ */
 const STEPS_AT_ONE_TIME_MAX = 1_000_000;
 
 /** What the timeline needs to know of a node. */
@@ -66,8 +69,8 @@ export class Timeline {
   }
 
   /**
-   * Removes and returns the next step if it happens now, in the same process of the same node, and `is` returns true.
-   * The caller has to run it.
+   * Removes and returns the next step, provided that it is due now, belongs to the same process as the given step, and
+   * satisfies `is`. The caller has to run it.
    */
   also<T extends Step>({ node, life }: Step, is: (step: Step) => step is T): T | undefined {
     const next = this.#heap.next;

@@ -28,7 +28,7 @@ export interface ChangeCost {
 
 export interface ChangeReport extends TrialReport {
   readonly costs: readonly ChangeCost[];
-  /** From the opening of all registries until the traffic was idle again, ms. */
+  /** The time from the opening of all registries until the traffic was back at its idle level, ms. */
   readonly settleMs: number;
   /** Per member and second. */
   readonly idlePackets: number;
@@ -86,8 +86,8 @@ function draw(seed: number): ChangeSetting {
 }
 
 /**
- * One run that makes each kind of change once, and checks what it costs: every member gets it soon, in about one
- * packet. `setting` replaces drawn values.
+ * One run that makes each kind of change once. It checks that every member gets each change soon, and at a cost of
+ * about one packet. `setting` overrides the values that are drawn from the seed.
  */
 export async function runChangeTrial(
   seed: number,

@@ -62,8 +62,9 @@ export function drawCut(seed: number): Cut {
 }
 
 /**
- * One run in which the majority must not suffer from a cut: none of its members declares another one dead or
- * drops its instances. Afterwards all must see each other soon. `cut` replaces drawn values.
+ * One run in which a minority is cut off. The majority must be unaffected: none of its members may declare another of
+ * its members dead, or drop that member's instances. After the cut, all members must soon see each other again. `cut`
+ * overrides the values that are drawn from the seed.
  */
 export async function runCutTrial(
   seed: number,

@@ -15,7 +15,10 @@ const HEAL_MS = 60_000;
  */
 const CALM_MS = 11_000;
 
-/** Whether packets from one member to another are dropped, by their numbers. `last` is the highest. */
+/**
+ * For each kind of partition, a function that says whether packets from member number `from` to member number `to` are
+ * dropped. `last` is the highest member number.
+ */
 const PARTITIONS = {
   /** Of three racks, two do not reach each other. */
   racks: (from, to) => (from % 3) + (to % 3) === 3,
@@ -56,7 +59,10 @@ function drawSetting(seed: number): DetectorSetting {
   };
 }
 
-/** One run of faults that mislead a failure detector, under the DeclarationChecker. `setting` replaces drawn values. */
+/**
+ * One run with faults that can mislead a failure detector, checked by the DeclarationChecker. `setting` overrides the
+ * values that are drawn from the seed.
+ */
 export function runDetectorTrial(
   seed: number,
   options: TrialOptions & { readonly setting?: Overrides<DetectorSetting> | undefined } = {},

@@ -124,7 +124,7 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
       ];
     }
     case 'accuse':
-      // Force a probe of this node. If it cannot be answered, a suspicion begins.
+      // Make another node probe this one. If the probe gets no answer, a suspicion begins.
       return [
         {
           atMs: fromMs,

@@ -22,8 +22,8 @@ const MADE_UP = 12;
 const MESSAGE_BYTES_MAX = 2048;
 
 /**
- * What an unknown sender can claim about a member in a cluster without keys. With keys only a malicious member can do
- * so.
+ * The kinds of lies that an unknown sender can tell about a member in an unencrypted cluster. With encryption, only a
+ * malicious member can tell them.
  */
 const LIES = ['death', 'suspicion', 'departure', 'metadata', 'address', 'members'] as const;
 

@@ -204,7 +204,7 @@ class MapTrial implements Playable {
         this.#open(victim);
         const snapshot = hasSnapshot ? this.#snapshots.get(victim) : undefined;
         if (snapshot) this.map(victim).restore(snapshot);
-        // Join through all others, as a node with seeds does. With a single seed, two nodes that restart at once might
+        // Join through all other nodes. If each node had a single seed, two nodes that restart at the same time might
         // find only each other.
         const others = simulation.up.filter(({ name }) => name !== victim).map(({ address }) => address);
         simulation.act(node.name, (engine, now) => engine.join(now, others));

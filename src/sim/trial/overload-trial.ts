@@ -6,7 +6,10 @@ import type { Simulation } from '../simulation.ts';
 import type { CpuBudget } from '../time/shared-cpu.ts';
 import { play, type TrialOptions, type TrialReport } from './play.ts';
 
-/** The CPU budget before and after the overload, as a multiple of what a member gets when 10,000 share two cores. */
+/**
+ * The CPU budget per member before and after the overload, as a multiple of CORES_PER_MEMBER. That is the share that a
+ * member gets when 10,000 members run on two cores.
+ */
 const HEADROOM = 10;
 const CORES_PER_MEMBER = 2 / 10_000;
 const SETTLE_MS = 12_000;
@@ -58,8 +61,8 @@ function drawSetting(seed: number): OverloadSetting {
 }
 
 /**
- * One run in which all members share a CPU that is too slow for a while, and up to half of them die. `setting` replaces
- * drawn values. The details of the report count what the members have sent.
+ * One run in which all members share a CPU that is too slow for a while, and up to half of them die. `setting`
+ * overrides the values that are drawn from the seed. The report's details count what the members have sent.
  */
 export function runOverloadTrial(
   seed: number,

@@ -47,7 +47,7 @@ export interface TrialParameters {
   readonly profile: ProfileName;
   /** Protocol values that differ from the profile. */
   readonly tuning: Partial<EngineConfig>;
-  /** Nodes of a cluster with the profile `fast` that run `lan`. */
+  /** The nodes that run the profile `lan` although the rest of the cluster runs `fast`. */
   readonly lanNodes: readonly string[];
   /** Clock speeds, one per node. */
   readonly clockRates: readonly number[];
@@ -113,7 +113,7 @@ export function drawTrial(seed: number): TrialParameters {
     };
   });
   const clockRates = names.map(() => (chance(0.5) ? 1 : 0.98 + upTo(0.04)));
-  // These values have their own generator. So a new value here does not change the other values of a trial.
+  // Draw these values from a second generator, so that adding one here does not change a seed's other values.
   const more = new Prng(seed ^ 0x6d_6f_72_65);
   const isFast = profile !== 'wan' && more.below(FAST_ONE_IN) === 0;
   const isMixed = more.below(3) === 0;

@@ -88,7 +88,7 @@ export interface TrialReport {
   readonly details?: readonly string[];
   /** What went wrong; undefined when nothing did. */
   readonly problem: string | undefined;
-  /** Virtual time until the healed cluster agreed, ms. 0 when the trial ended before. */
+  /** The virtual time that the healed cluster needed to agree, ms. 0 when the trial ended before that. */
   readonly healMs: number;
   /** The limit for `healMs`. */
   readonly boundMs: number;

@@ -18,7 +18,7 @@ interface Plan {
   readonly episodes: readonly (readonly HostFault[])[];
 }
 
-/** Each episode has one or two disturbances, and mostly a change of hosts that overlaps them. */
+/** Draws the plan. Each episode has one or two disturbances, and usually also a change of hosts at the same time. */
 function drawPlan(seed: number): Plan {
   const random = new Prng(seed ^ 0x73_68_61_72);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;

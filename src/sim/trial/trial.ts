@@ -219,7 +219,8 @@ function isTrueEverywhere({ up }: Simulation): boolean {
       const member = node.member(name);
       if (member === undefined || !sameEndpoint(member.address, address)) return false;
       if (member.stalled !== engine.self.stalled) return false;
-      // Accept a lower incarnation: a node that is far behind catches up by only one leap per exchange (protocol §9.8).
+      // Accept a lower incarnation: each exchange raises a known incarnation by at most LEAP_MAX, so a node that is far
+      // behind needs several exchanges to catch up (protocol §9.8).
       return member.incarnation <= engine.self.incarnation && bytesEqual(member.meta, engine.self.meta);
     }),
   );

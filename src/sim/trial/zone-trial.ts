@@ -9,7 +9,7 @@ import type { Simulation } from '../simulation.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
-/** Length of the safety phase, ms, and how often a fault may begin. */
+/** The length of the safety phase, in which the faults happen, and the interval at which a fault may begin, ms. */
 const SAFETY_MS = 60_000;
 const STEP_MS = 500;
 /** Time limit until all members of the healed cluster agree, ms. */
@@ -229,7 +229,7 @@ class ZoneTrial implements Playable {
     this.healMs = simulation.nowMs - startMs;
   }
 
-  /** True when all know about each member what it says about itself. */
+  /** True when every node's row about each member matches what that member says about itself. */
   #agrees(): boolean {
     return this.#simulation.isConverged() && this.#difference() === undefined;
   }

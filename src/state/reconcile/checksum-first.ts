@@ -41,7 +41,7 @@ export interface ChecksumFirstPlan {
   /** The strategy that compares all records. */
   readonly full: Strategy;
   /**
-   * When either side has more writers than this, version digests cost more than the full comparison, unless many
+   * When either side has more writers than this, comparing versions costs more than the full comparison, unless many
    * records differ.
    */
   readonly writersMax: number;
@@ -172,9 +172,9 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply, isDone: isAfter, refused: undefined };
     }
     const isCovered = isSame(theirs.versions, log.sum);
-    // Equal records normally end the exchange only if the versions are equal too. After a complete comparison of
-    // versions, equal records are enough: the versions may never match, because a collected tombstone counts on one
-    // side only.
+    // Normally the exchange ends only if both the records and the versions are equal. But after a complete comparison
+    // of versions, equal records are enough. The versions may never match, because a tombstone that one side has
+    // already collected counts in the versions of one side only.
     const isEnough = isCovered || (isAfter && !this.#stages.get(versions.id)?.needsFull);
     if (isSame(theirs.records, rootOf(this.#store)) && isEnough) {
       this.#isOver = true;

@@ -24,8 +24,8 @@ const FORMAT_VERSION = 1;
 /** Maximum size of a message, bytes: the largest budget, plus one record that exceeds it. */
 export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
- * The maximum number of bytes in a message besides its records. A receiver can handle this much in a few milliseconds.
- * Senders stay well below it.
+ * The maximum number of bytes in a message, not counting its records. A receiver can handle this much in a few
+ * milliseconds. Senders stay well below it.
  */
 const REST_BYTES_MAX = 1 << 18;
 /** Maximum number of runs of one writer in a digest. */
@@ -36,7 +36,10 @@ export class MessageWriter {
   #bytes: Uint8Array;
   length = 0;
 
-  /** V8 keeps an array of up to 64 bytes on its heap, which is much cheaper. Most messages are that short. */
+  /**
+   * The default capacity fits most messages. V8 allocates a typed array of up to 64 bytes on its own heap, which is
+   * much cheaper than a larger array.
+   */
   constructor(capacity = 64) {
     this.#bytes = new Uint8Array(capacity);
   }
@@ -59,7 +62,7 @@ export class MessageWriter {
     this.#bytes[this.length++] = rest;
   }
 
-  /** Writes the signed difference of two such integers. Small differences need few bytes, positive or negative. */
+  /** Writes a signed integer as a zigzag varint, so that small values need few bytes whatever their sign. */
   signed(value: number): void {
     this.varint(value >= 0 ? 2 * value : -2 * value - 1);
   }
@@ -246,8 +249,8 @@ let fields = new Int32Array(0);
 interface Writer {
   readonly name: string;
   /**
-   * True when the name is ASCII. The kernel hashes the received bytes of the name. A name that is not ASCII may encode
-   * to different bytes after decoding, so the kernel's hash cannot be used for it.
+   * True when the writer's name is ASCII. Only then can we use the kernel's hash, which covers the name's bytes as they
+   * were received. A name that is not ASCII may have different bytes after it is decoded and encoded again.
    */
   readonly isAscii?: boolean;
   sequence: number;

@@ -80,7 +80,7 @@ export class ExchangeState {
     return this.#step;
   }
 
-  /** Decides whether another message may follow the one that is about to be sent, without waiting for an answer. */
+  /** Decides whether we send a further message right after the next one, without waiting for an answer in between. */
   stream(isWanted: boolean): boolean {
     this.#isStreaming = isWanted && this.#row + 1 < this.#window;
     this.#row = this.#isStreaming ? this.#row + 1 : 0;

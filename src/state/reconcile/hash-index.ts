@@ -15,7 +15,7 @@ const SLOT_WORDS = 4;
  */
 const PART_BITS = 8;
 const PARTS = 1 << PART_BITS;
-/** A part with more records per bucket than this doubles its buckets. */
+/** A part doubles its number of buckets when it averages more than this many records per bucket. */
 const LOAD_MAX = 4;
 /** Words of a node: count, sum (low, high). */
 const NODE_WORDS = 3;
@@ -55,7 +55,9 @@ export class HashIndex implements HashIndexView {
   readonly #top = new Uint32Array(2 * PARTS * NODE_WORDS);
   readonly #parts: (Part | undefined)[] = [];
 
-  /** `keyId` is that of the StateHash that calculates positions and fingerprints. */
+  /**
+   * `keyId` identifies the hash key with which a StateHash calculates the positions and fingerprints for this index.
+   */
   constructor(keyId: number) {
     this.keyId = keyId;
     // Parts are made when they are needed, because most stores are small.

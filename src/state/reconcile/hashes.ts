@@ -99,8 +99,8 @@ export class StateHash implements MessageHash {
   }
 
   /**
-   * Calculates `position`, `low` and `high` of a record. They are equal on two nodes that have the same write
-   * with the same bytes.
+   * Calculates a record's `position`, and its fingerprint in `low` and `high`. Two nodes get the same results when they
+   * hold the same write with the same bytes.
    */
   ofRecord(entry: StateEntry): void {
     if (this.#hasHashed(entry)) {
@@ -110,7 +110,8 @@ export class StateHash implements MessageHash {
       return;
     }
     const fingerprint = this.#fingerprint;
-    // A record is usually stored right after a search for its key.
+    // Skip hashing the key if ofKey() has just done so. That is usual, because a record is stored right after a search
+    // for its key.
     if (entry.key !== this.#hashed) this.ofKey(entry.key);
     this.#hashed = undefined;
     if (entry.writer !== this.#writer) fingerprint.setWriter(bytesOf(entry.writer));

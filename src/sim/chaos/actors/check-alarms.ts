@@ -2,7 +2,10 @@ import type { ActorEntry, Reminder } from './ledger.ts';
 
 /** Without a fault, an alarm runs within this time, whatever other alarms do, ms. */
 const LATE_MS = 1000;
-/** An alarm that was set before the faults had healed may additionally wait for the next poll, ms. */
+/**
+ * An alarm that was set before the faults had healed may be later by this much more, ms, because it may have to wait
+ * for the next poll of the store.
+ */
 const POLL_MS = 2000;
 /** The pause after a handler's first failure, ms. */
 const RETRY_MS = 1000;

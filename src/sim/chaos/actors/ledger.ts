@@ -30,7 +30,7 @@ export interface Reminder {
   readonly id: string;
   readonly setAt: number;
   readonly at: number;
-  /** The number of times that its handler throws before it succeeds. */
+  /** The number of times that this alarm's handler throws before it succeeds. */
   readonly failures: number;
   /** The runs of the handler that have changed the state. */
   readonly runs: number[];

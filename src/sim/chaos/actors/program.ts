@@ -131,7 +131,8 @@ export class ActorProgram {
       if (!this.#isLoaded) continue;
       const pair = prng.below(PAIRS);
       const wallet = this.#accounts.get(walletKey(pair));
-      // The delivery does not wait for the reservation, so it reads a state that is not committed yet.
+      // Start the delivery without awaiting the reservation, to test a call that reads a state that is not committed
+      // yet.
       void this.#call(pair, true, (id) => wallet.reserve(id));
       void this.#call(pair, false, () => wallet.deliver(shopKey(pair)));
       void this.#track(this.#reminders.change(this.#nextId(), prng));
