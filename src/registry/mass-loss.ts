@@ -34,7 +34,7 @@ export interface MassLossPort {
   readonly node: string;
   readonly clock: Clock;
   ping(member: string): Promise<unknown>;
-  /** Names of the members in other zones. The guard ignores them, because the loss of a zone is handled separately. */
+  /** Names of the members in other zones. The guard does not ping them, because a lost zone is handled separately. */
   remoteMembers(): ReadonlySet<string>;
   servicesOf(member: string): Iterable<string>;
   /** Keeps the instances of this dead member in the rotation. */

@@ -45,8 +45,8 @@ export interface MapConflict {
 }
 
 /**
- * Called for each conflict, on every node that sees both values. If it returns a value, the node whose write has lost
- * writes this value. The other nodes ignore the result.
+ * Called for each conflict, on every node that sees both values. A returned value is written as the merged value, but
+ * only by the node whose write has lost. The other nodes ignore the result.
  */
 export type ConflictHandler = (conflict: MapConflict) => Uint8Array | undefined;
 
@@ -107,7 +107,7 @@ export interface MapUsage extends Pick<MapStats, 'tombstones' | 'bytes' | 'refus
   readonly name: string;
   /** Number of values. */
   readonly values: number;
-  /** The share of each of these limits that is used. At 1, this node can add no value. */
+  /** For each of these limits, the share that is used, from 0 to 1. At 1, this node cannot add a value. */
   readonly used: Pick<MapLimits, 'records' | 'ownRecords' | 'totalBytes'>;
 }
 
@@ -117,7 +117,7 @@ export interface MapUsage extends Pick<MapStats, 'tombstones' | 'bytes' | 'refus
  */
 export class ReplicatedMap {
   readonly name: string;
-  /** Called for every accepted record before anybody else sees it. It is meant for invariant checkers. */
+  /** Called for every accepted record, before any listener sees it. It is meant for invariant checkers. */
   observer: ((entry: StateEntry, isLocal: boolean) => void) | undefined;
   /** @internal The queue of changes for listeners. Only the replicator uses it. */
   readonly changes: MapChanges;
@@ -314,7 +314,7 @@ export class ReplicatedMap {
     return this.#replica.mayShare(member);
   }
 
-  /** The number of records and a sum of 64 bits. Equal on two nodes with the same records. */
+  /** A checksum of the map: the number of records and a 64-bit sum. Equal on two nodes with the same records. */
   get digest(): string {
     const sum = { count: 0, low: 0, high: 0 };
     this.#store.index.sum(0, 0, sum);
@@ -366,8 +366,8 @@ export class ReplicatedMap {
   }
 
   /**
-   * Adds the content of a snapshot; newer records stay. Throws ERR_SNAPSHOT_INVALID or ERR_MAP_LIMIT, and
-   * then changes nothing.
+   * Merges a snapshot into the map. Records in the map that are newer than the snapshot's are kept. Throws
+   * ERR_SNAPSHOT_INVALID or ERR_MAP_LIMIT, and then changes nothing.
    */
   restore(bytes: Uint8Array): RestoredSnapshot {
     this.#assertOpen();
@@ -469,8 +469,8 @@ export class ReplicatedMap {
     const keyBytes = bytesOf(key);
     const whole = recordKey(space, group, keyBytes);
     const hasValue = this.#store.get(whole) !== undefined;
-    // Write a tombstone even without a local value if another node's write may still arrive. That can happen only for a
-    // shared key that set() would accept.
+    // Write a tombstone even if we have no value, because another node's write may still be on its way. That is
+    // possible only for a shared key of a valid length.
     const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
     if (hasValue || mayArrive) this.#store.remove([whole]);
     return hasValue;

@@ -20,7 +20,7 @@ import { generationOf, nodeOf } from './store/record.ts';
 /** Maximum size in bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
 
-/** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */
+/** A message to the replicator of another member. If `id` is not 0, the driver must report the result to sent(). */
 export interface StateMessage {
   /** The receiver's name, or '' for a note to our own engine. */
   readonly to: string;
@@ -144,8 +144,7 @@ export class Replicator {
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
     const seed = (this.#options.seed ^ hash(name)) >>> 0;
-    // With the same PRNG seed, the directory and the map send their first records at the same moment, so they share a
-    // packet.
+    // Give the directory the map's PRNG seed. Both then send their first records at the same moment, in one packet.
     this.#directory ??= this.#openDirectory(seed);
     const directory = this.#directory;
     const id = mapIdAt(prefixOf(name), 0);
@@ -281,8 +280,9 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // Drop the message while our clock is in doubt. An incoming record could lose against one of our wrong timestamps.
-    // It would then count as seen, and never be sent to us again. A later exchange brings the dropped records.
+    // Drop the message while our clock is in doubt. Otherwise an incoming record could lose against one of our wrong
+    // timestamps. We would then count that record as seen, and nobody would send it to us again. A later exchange
+    // brings the dropped records.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {

@@ -27,8 +27,8 @@ class Endpoints<Host> {
 }
 
 /**
- * Returns the same Address object for every packet of a peer, so that a packet needs no allocation. Mapped
- * IPv4 addresses become plain ones. All sockets of a thread share one cache (peerAddresses). Otherwise a
+ * Returns the same Address object for every packet of a peer, so that a packet needs no allocation. Mapped IPv4
+ * addresses become plain ones. All sockets of a thread share one cache (peerAddresses). With a cache per socket, a
  * process with a thousand nodes would keep a million addresses.
  */
 export class AddressCache {
@@ -88,8 +88,8 @@ export class HostCache {
 export const peerHosts = { v4: new HostCache(false), v6: new HostCache(true) } as const;
 
 /**
- * An IPv4 address as a signed number. It is signed because a Map allocates at each access when its keys are not small
- * integers.
+ * An IPv4 address as a signed 32-bit number. V8 stores such numbers without boxing, whereas a large unsigned key would
+ * cause an allocation at each Map access.
  */
 export function v4Word(bytes: Uint8Array, at: number): number {
   return (

@@ -10,9 +10,9 @@ export interface Passage {
   /** Address of the receiver. */
   readonly to: Address;
   /**
-   * 'stream' means that a stream is being opened. Bytes on an open stream are not affected, because TCP repairs losses
-   * itself. Links are the exception, because they stay open: the rules also apply to each write of the side that opened
-   * the link, and 'drop' closes the link.
+   * 'stream' means that a stream is being opened. The rules do not apply to bytes on an open stream, because TCP
+   * repairs losses itself. Links (persistent connections between members) are an exception, because they stay open.
+   * There the rules also apply to each write by the side that opened the link, and 'drop' closes the link.
    */
   readonly kind: 'packet' | 'stream';
 }
@@ -90,7 +90,7 @@ export class FaultyTransport implements Transport {
   #self: Address | undefined;
   /** Timers of delayed packets and dropped streams. */
   readonly #timers = new Set<NodeJS.Timeout>();
-  /** Ends streams that are still connecting when the transport is closed. */
+  /** One callback for each stream that is still connecting. close() calls them to fail those streams. */
   readonly #connecting = new Set<(error: Error) => void>();
   #closed = false;
 

@@ -3,7 +3,10 @@
 
 /** All fields are doubles. */
 export const HEARTBEAT_HEADER = {
-  /** The heartbeat table's time is that of the monotonic clock minus `originMs`, or `stoppedMs` when that is finite. */
+  /**
+   * The heartbeat table's current time is the monotonic clock minus `originMs`. A finite `stoppedMs` stops that clock,
+   * and is then the current time.
+   */
   originMs: 0,
   stoppedMs: 8,
   /**

@@ -16,8 +16,8 @@ export interface Heartbeat {
  */
 export interface HeartbeatOffload {
   /**
-   * Sends this packet every `everyMs`, starting at `firstMs`. Without `firstMs` it keeps the schedule of the packet
-   * that it replaces.
+   * Sends this packet every `everyMs`, starting at `firstMs`. The packet replaces the previous one. Without `firstMs`,
+   * the previous schedule continues.
    */
   send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void;
   /** Sends no more packets. */
@@ -28,8 +28,8 @@ export interface HeartbeatOffload {
    */
   listen(heartbeat: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void;
   /**
-   * Consumes a heartbeat that differs from the expected one only in its digest, and makes it the expected one. This is
-   * called a renewal.
+   * Consumes a heartbeat that differs from the expected one only in its digest, and expects that heartbeat from now on.
+   * This is called a renewal. Returns false for any other datagram.
    */
   renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean;
   /** The digest of the last renewal, if there was one since the last call. */
@@ -40,8 +40,8 @@ export interface HeartbeatOffload {
    */
   offerAck(start: Uint8Array): void;
   /**
-   * Adds the traffic that the addon's socket has handled and sent since the last call. Returns true when the socket has
-   * answered a ping.
+   * Adds to `stats` the traffic that the addon's socket has handled and sent by itself since the last call. Returns
+   * true when the socket has answered a ping.
    */
   moveFinished(stats: Traffic): boolean;
   /** Changes the timeout of listen(). It applies from the next packet on. */

@@ -12,7 +12,7 @@ export interface HeartbeatTableShape {
   readonly rows: number;
   /** Longest heartbeat, a multiple of 8. */
   readonly packetBytes: number;
-  /** Row i belongs to the local IPv4 address `firstIp` + i. With 0 there is one row, for all addresses. */
+  /** Row i belongs to the local IPv4 address `firstIp` + i. If `firstIp` is 0, a single row serves all addresses. */
   readonly firstIp: number;
   /** Heartbeats that are due within this time are sent together, ms. */
   readonly stepMs: number;
@@ -73,12 +73,15 @@ export class HeartbeatTable {
     return this.#get(HEARTBEAT_HEADER.alarmMs);
   }
 
-  /** While this is set, the addon passes all datagrams on, so that the owner can drop some before take(). */
+  /**
+   * While this is set, the addon consumes no datagram itself. The table's owner thus sees all of them, and can drop
+   * some before it calls take().
+   */
   set isBypassed(isBypassed: boolean) {
     this.#set(HEARTBEAT_HEADER.isBypassed, Number(isBypassed));
   }
 
-  /** Adds what the addon has sent and consumed since the last call. */
+  /** Adds to `stats` the traffic that the addon has sent and consumed since the last call. */
   moveCounters(stats: Record<(typeof COUNTERS)[number], number>): void {
     for (const counter of COUNTERS) {
       stats[counter] += this.#get(HEARTBEAT_HEADER[counter]);
@@ -202,8 +205,8 @@ export class HeartbeatTable {
   }
 
   /**
-   * Consumes a datagram and returns true when it is the heartbeat that this row expects. Nothing else has to be done
-   * with it then.
+   * If the datagram is the heartbeat that this row expects, consumes it and returns true. The caller then need not
+   * process the datagram.
    */
   take(row: number, nowMs: number, from: Address, packet: Uint8Array): boolean {
     const expected = this.#rowAt(row) + ROW.datagrams;
@@ -273,8 +276,8 @@ export class HeartbeatTable {
   }
 
   /**
-   * Sends the heartbeats that are due, and plans the next call. Returns true, an alarm, when an expected
-   * heartbeat is overdue, or when this call is late.
+   * Sends the heartbeats that are due, and plans the next call. Returns true to raise an alarm, which it does when an
+   * expected heartbeat is overdue, or when this call is late.
    */
   tend(nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): boolean {
     const plannedMs = this.wakeMs;
@@ -294,7 +297,7 @@ export class HeartbeatTable {
   #send(row: number, nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): void {
     const at = this.#rowAt(row);
     const everyMs = this.#get(at + ROW.everyMs);
-    // Keep the phase. Otherwise all rows would become synchronized after a pause.
+    // Schedule from the due time, not from now. Otherwise all rows would become synchronized after a pause.
     const dueMs = this.#sendMs[row] as number;
     this.#sendMs[row] = dueMs + (Math.floor((nowMs - dueMs) / everyMs) + 1) * everyMs;
     this.#set(at + ROW.sent, this.#get(at + ROW.sent) + 1);

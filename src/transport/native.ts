@@ -10,7 +10,7 @@ export interface NativeUdpSocket {
    * and `failed` is how many of those could not be sent. The rest must be sent again later.
    */
   send(memory: Uint8Array, count: number): number;
-  /** Reads refusals from the error queue into the ring, as descriptors. Returns the count. */
+  /** Reads failed sends from the socket's error queue into the ring, one descriptor each. Returns the count. */
   errors(ring: Uint8Array): number;
   /** With `writable` 1, the socket also reports when sending is possible. */
   watch(writable: number): number;
@@ -24,8 +24,9 @@ export interface NativeUdpSocket {
    */
   useTable(row: number, table: object): void;
   /**
-   * Sets how fast-path datagrams are sealed. A null `cipher` means no encryption. With a cipher that is not the
-   * addon's, no datagram takes the fast path. Pings are answered only when `nonces` is the state of a nonce source.
+   * Tells the socket how to open and seal the datagrams that it handles itself (the fast path). A null `cipher` means
+   * no encryption. A cipher that the addon has not created turns the fast path off. The socket answers pings only if
+   * `nonces` is the state of a nonce source.
    */
   useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array): void;
   ref(): void;

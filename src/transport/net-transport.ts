@@ -11,8 +11,8 @@ import { BatchedSocket, type FollowSeal } from './udp-batched.ts';
 import { DgramSocket } from './udp-dgram.ts';
 
 /**
- * With port 0, a free TCP port is chosen and the same number is tried for UDP. This is repeated up to this
- * many times.
+ * With port 0, we bind a free TCP port, and then try the same number for UDP. If that number is taken, we start over,
+ * for at most this many attempts.
  */
 const PORT_ATTEMPTS = 10;
 
@@ -25,7 +25,10 @@ export interface NetTransportOptions extends TcpOptions {
    * when it is not.
    */
   readonly udp?: 'auto' | 'dgram' | 'batched' | undefined;
-  /** The socket class of the addon; undefined = there is none. Without this option it is searched for. */
+  /**
+   * The socket class of the addon. An explicit undefined means that there is none. If the option is absent, the class
+   * is looked up in the addon.
+   */
   readonly native?: NativeUdpConstructor | undefined;
 }
 
@@ -97,8 +100,8 @@ export class NetTransport implements Transport {
       let isBound = false;
       const streams = new TcpEndpoint(
         {
-          // No handler is called before start() resolves. So refuse streams that arrive before the UDP socket is bound,
-          // as if we were not running yet.
+          // No handler may be called before start() resolves. So refuse streams that arrive before the UDP socket is
+          // bound, as if we were not running yet.
           stream: (connection) => (isBound ? handlers.stream(connection) : connection.destroy()),
           fault: (error) => handlers.fault?.(error),
           ...(handlers.isMember && { isMember: (ip) => isBound && handlers.isMember?.(ip) === true }),

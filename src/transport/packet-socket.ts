@@ -58,13 +58,14 @@ export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 /** Maximum number of unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Datagrams are delivered in groups of about this many bytes, one group per turn of the engine. That is enough for a
- * whole batch of small datagrams, and small enough to keep each turn short, whatever they contain (docs/limits.md).
+ * Datagrams are delivered in groups of about this many bytes, one group per turn of the engine. A group is large enough
+ * to hold a whole batch of small datagrams. It is also small enough to keep the turn short, whatever the datagrams
+ * contain (docs/limits.md).
  */
 export const TURN_BYTES = 8 * 1024;
 /**
- * The time budget of one pass of consecutive turns, ms. Delivery then yields to the event loop, so that timers and
- * streams can run.
+ * The time for which a socket may deliver groups of datagrams back to back (a pass), ms. It then yields to the event
+ * loop, so that timers and streams can run.
  */
 export const PASS_MS = 10;
 /** Largest payload of a UDP datagram over IPv4. */

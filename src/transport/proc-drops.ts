@@ -9,12 +9,15 @@ const tables = new Map<string, ReadonlyMap<string, number>>();
  * was full. 0 on other systems, and when the system's table of sockets cannot be read.
  */
 export function procDrops({ ip, port }: Address): number {
-  // The table contains the address as words, in the byte order of memory.
+  // The table in /proc prints the address as 32-bit hex words, each read in the machine's byte order.
   const words = Array.from(new Uint32Array(ip.slice().buffer), (word) => hex(word, 8)).join('');
   return dropsByAddress(ip.length === 4 ? '/proc/net/udp' : '/proc/net/udp6').get(`${words}:${hex(port, 4)}`) ?? 0;
 }
 
-/** One read serves all sockets, because a load test queries thousands of them in one turn. */
+/**
+ * Parses a socket table from /proc. The result is cached for this turn, because a load test queries thousands of
+ * sockets in one turn.
+ */
 function dropsByAddress(path: string): ReadonlyMap<string, number> {
   const known = tables.get(path);
   if (known !== undefined) return known;

@@ -10,8 +10,8 @@ let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;
  * allocates a buffer for each read, and V8 runs a full collection after about 12 MB of such buffers. In Node 20, the
  * only way to free a buffer is to transfer it to a closed MessagePort.
  *
- * We cannot reuse one buffer for all reads, as HandedSocket does. A server's sockets take no `onread` option, and
- * ReadPace keeps chunks after their callback has returned.
+ * HandedSocket avoids the problem by reusing one buffer for all reads, but that is impossible here. The sockets that a
+ * server accepts take no `onread` option, and ReadPace keeps chunks after their callback has returned.
  */
 export function release({ buffer, length }: Uint8Array): void {
   if (!IS_NODE || length < RELEASED_BYTES_MIN || length !== buffer.byteLength) return;

@@ -32,8 +32,8 @@ interface Slot {
 
 /**
  * Decides which streams may be open. When all slots are used, an older stream is closed to admit a new one. A stream
- * that has sent nothing is closed first; otherwise a stream of the host with the most streams is. So nobody can lock
- * others out by holding streams open.
+ * that has sent nothing is chosen first. If there is none, a stream of the host with the most streams is chosen. So
+ * nobody can lock others out by holding streams open.
  */
 export class StreamSlots {
   readonly #max: number;
@@ -47,8 +47,8 @@ export class StreamSlots {
   #nonMembers = 0;
 
   /**
-   * The default of `perHostMax` is STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because
-   * whole clusters run on one machine. Without `isMember` no slots are reserved for members.
+   * `perHostMax` defaults to STREAMS_PER_HOST_MAX. That default does not limit loopback addresses, because whole
+   * clusters run on one machine. Without `isMember`, no slots are reserved for members.
    */
   constructor(max: number, perHostMax: number | undefined, isMember: ((ip: Uint8Array) => boolean) | undefined) {
     this.#max = max;
@@ -86,8 +86,8 @@ export class StreamSlots {
   }
 
   /**
-   * Returns the oldest stream of the host with the most streams. Returns undefined unless that host has at least two
-   * streams more than the new stream's host, which has `ofHost`.
+   * Returns the oldest stream of the host with the most streams, provided that this host has at least two more than
+   * `ofHost`. `ofHost` is the number of streams that the new stream's host has.
    */
   #greedy(mayClose: (slot: Slot) => boolean, ofHost: number): Slot | undefined {
     const slot = this.#ofLargestHost(mayClose);

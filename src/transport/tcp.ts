@@ -121,7 +121,8 @@ export class TcpEndpoint {
         reject(new HearsayError('ERR_STREAM_TIMEOUT', `no stream to ${formatAddress(to)} within ${timeoutMs} ms`));
         stream.destroy();
       }, timeoutMs);
-      // After the stream was returned, rejecting has no effect. The stream then reports its errors itself.
+      // If the socket closes after it has connected, this reject() has no effect. The stream then reports the error
+      // itself.
       socket.once('close', () => {
         clearTimeout(timer);
         reject(failed(stream.error ?? new Error('closed')));
@@ -197,8 +198,8 @@ export class TcpEndpoint {
 }
 
 /**
- * A StreamConnection over a socket. Reading starts with onData. Until then TCP itself holds the other side
- * back.
+ * A StreamConnection over a socket. Reading starts when onData() is called. Until then, TCP flow control holds the
+ * other side back.
  */
 class NetStream implements StreamConnection {
   readonly remote: Address;

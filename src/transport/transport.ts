@@ -65,8 +65,8 @@ export interface TransportStats {
  */
 export interface Transport {
   /**
-   * Binds and resolves with the bound address (one port for packets and streams). No handler is called
-   * before.
+   * Binds, and resolves with the bound address (one port for packets and streams). No handler is called before the
+   * promise resolves.
    */
   start(handlers: TransportHandlers): Promise<Address>;
   /** Sends a datagram. If it cannot be sent at once, the transport must copy it. Never throws. */

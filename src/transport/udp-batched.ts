@@ -73,8 +73,8 @@ export class BatchedSocket implements PacketSocket {
   #resolveClosed: (() => void) | undefined;
 
   /**
-   * A socket that serves many nodes needs larger system buffers (`bufferBytes`). It delivers at least `passPackets`
-   * datagrams, if that many have arrived, before timers may run.
+   * A socket that serves many nodes needs larger system buffers, which `bufferBytes` sets. `passPackets` is the minimum
+   * number of waiting datagrams that the socket delivers before it lets timers run.
    */
   constructor(
     bind: Address,
@@ -211,7 +211,7 @@ export class BatchedSocket implements PacketSocket {
         ? Promise.resolve()
         : new Promise((resolve) => {
             this.#resolveClosed = resolve;
-            // The socket must report that it is closed before the process ends.
+            // Keep the process alive until the socket has reported that it is closed.
             socket.ref();
             socket.close();
           });
@@ -242,9 +242,9 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Schedules the alarm outside libuv's timer phase. In Node 20, libuv stays in that phase as long as any timer is due.
-   * Under overload another timer is always due when a turn ends, so an alarm that ran in that phase would keep all
-   * sockets from being read.
+   * Schedules the heartbeat table's alarm outside libuv's timer phase. In Node 20, libuv stays in that phase as long as
+   * any timer is due, and reads no sockets meanwhile. Under overload, another timer is always due by the time a turn of
+   * the engine ends. So an alarm that ran as a timer would keep all sockets from being read.
    */
   #planAlarm(): void {
     if (this.#isAlarmPlanned) return;
@@ -350,7 +350,7 @@ export class BatchedSocket implements PacketSocket {
     return refused;
   }
 
-  /** Moves the datagrams that the system did not take to the front: descriptors and bytes. */
+  /** Moves the descriptors and bytes of the datagrams that the system did not take to the front of the send buffer. */
   #keepRest(taken: number): void {
     const rest = this.#outCount - taken;
     this.#outCount = rest;

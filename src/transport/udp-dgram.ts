@@ -49,7 +49,8 @@ export class DgramSocket implements PacketSocket {
     this.#hosts = isV6 ? peerHosts.v6 : peerHosts.v4;
     this.#socket = createSocket({
       type: isV6 ? 'udp6' : 'udp4',
-      // Hosts are always IP addresses. The default lookup would use the resolver's queue for each datagram.
+      // Hosts are always IP addresses, so skip the lookup. The default one would queue a resolver call for each
+      // datagram.
       lookup: (host, _options, callback) => callback(null, host, isV6 ? 6 : 4),
     });
   }
@@ -98,7 +99,7 @@ export class DgramSocket implements PacketSocket {
         } else this.#handleSendError(to, error as NodeJS.ErrnoException);
       });
     } catch {
-      // This happens for port 0, or for an address of another family.
+      // send() throws for port 0, or for an address of another family.
       this.stats.packetsDropped++;
     }
   }

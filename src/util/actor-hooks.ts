@@ -4,8 +4,9 @@ import type { AlarmStats } from './alarm-stats.ts';
 import type { WarningCode } from './errors.ts';
 
 /**
- * The key of an internal option that actors pass to a host and to a call. With this option, data and answers are
- * strings. That avoids a copy into a new buffer, which is the largest cost of a small call.
+ * The key of an internal option that actors pass when they create a host of shards, and when they make a call. With
+ * this option, data and answers are strings instead of bytes. That avoids a copy into a new buffer, which is the
+ * largest cost of a small call.
  */
 export const ACTOR_HOOKS: unique symbol = Symbol.for('hearsay.shards.actorHooks');
 /** An answer that says: the call did not run, and its caller should look for the owner again. */
@@ -51,8 +52,8 @@ export interface HostPort {
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;
   /**
-   * Runs a local call: passes `data` to this host's `answer` callback, unless the host refuses the call as it would any
-   * other. Calls `done` afterwards in both cases.
+   * Runs a local call by passing `data` to this host's `answer` callback. The host may refuse the call, for the same
+   * reasons as any other call. `done` is called afterwards in both cases.
    */
   call(key: string, data: object, method: string, done: () => void): void;
   warn(code: WarningCode, message: string, fields?: object): void;

@@ -4,7 +4,7 @@ export interface AlarmStats {
   readonly succeeded: number;
   /** Runs in which the handler threw or timed out. */
   readonly failed: number;
-  /** How long ago the oldest alarm that has not run was due, ms; 0 without one. */
+  /** By how long the most overdue alarm is late, ms; 0 when no alarm is overdue. */
   readonly overdueMs: number;
   /** Present while an alarm waits for its retry, or is 10 s overdue. */
   readonly problem?: string;

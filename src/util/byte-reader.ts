@@ -5,8 +5,9 @@ const EMPTY = new Uint8Array(0);
 const scratch = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads little-endian fields with bounds checks. The error is sticky: after the first failure every read
- * returns 0 or nothing, so a parser checks once, after its last field. `Why` adds a parser's own reasons.
+ * Reads little-endian fields with bounds checks. Errors are sticky: after the first failure, every read returns 0 or an
+ * empty value. A parser therefore needs to check only once, after its last field. The type `Why` lists the parser's own
+ * failure reasons, in addition to the standard ones.
  */
 export class ByteReader<Why extends string = never> {
   declare readonly source: Uint8Array;

@@ -21,8 +21,8 @@ export function jsonIn(bytes: Uint8Array): unknown {
 }
 
 /**
- * Names are short and mostly ASCII. Up to about this length a loop is several times faster than TextDecoder
- * and TextEncoder.
+ * Up to about this length, a plain loop converts ASCII several times faster than TextDecoder and TextEncoder. That
+ * matters because names are short and mostly ASCII.
  */
 const SHORT_BYTES = 48;
 
@@ -78,7 +78,7 @@ export function totalLength(parts: readonly Uint8Array[]): number {
   return total;
 }
 
-/** One array with all parts in order: a new one, or `out`. */
+/** Concatenates the parts into `out`, or into a new array when `out` is not given. */
 export function concatBytes(
   parts: readonly Uint8Array[],
   out: Uint8Array = new Uint8Array(totalLength(parts)),
@@ -105,7 +105,8 @@ export function fromHex(hex: string): Uint8Array {
 }
 
 /**
- * The engine's thread never copies more bytes than this at once. New memory costs up to 3 ms for each MiB.
+ * The engine's thread never copies more bytes than this at once, because writing to new memory takes up to 3 ms per
+ * MiB.
  */
 export const COPIED_BYTES_MAX = 2 * 1048576;
 

@@ -1,5 +1,5 @@
-// These helpers are not in errors.ts, because the package's other entry points do not bundle that file. They import its
-// exports from the main entry point.
+// These helpers are kept out of errors.ts. The package's other entry points do not bundle errors.ts, but import its
+// contents from the main entry point, which would then have to export the helpers too.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

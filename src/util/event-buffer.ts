@@ -3,7 +3,7 @@ import { Fifo } from './fifo.ts';
 /** Default for `capacityBytes`. */
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 
-/** @internal What a buffer needs to distinguish a slow consumer from one that has not had a chance to run yet. */
+/** @internal Hooks that let a buffer distinguish a slow consumer from one that has not had a chance to run yet. */
 export interface Consumer {
   /** Calls `run` after the consumer's promises have settled. */
   soon(run: () => void): void;
@@ -12,9 +12,10 @@ export interface Consumer {
 }
 
 /**
- * A bounded queue between a producer that cannot wait and a slower consumer: `cluster.events()`, `map.subscribe()`.
- * When it is full, it drops and counts the oldest entry, because newer entries are worth more. If the consumer is
- * waiting when a burst of entries begins, the buffer exceeds its capacity until the consumer has had a chance to run.
+ * A bounded queue between a producer that cannot wait and a slower consumer, as in `cluster.events()` and
+ * `map.subscribe()`. When it is full, it drops and counts the oldest entry, because newer entries are worth more. There
+ * is one exception: if a burst of entries begins while the consumer is waiting, the buffer may exceed its capacity
+ * until the consumer has had a chance to run.
  */
 export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;

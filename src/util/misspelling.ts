@@ -23,8 +23,8 @@ const SYNONYMS: Readonly<Record<string, RegExp>> = {
 };
 
 /**
- * Describes unknown keys, each with the key that was probably intended. `elsewhere` lists the keys of another object,
- * each prefixed with that object's name.
+ * Returns a message for each key of `given` that is not in `known`, with the key that was probably intended.
+ * `elsewhere` adds suggestions from another options object, each prefixed with that object's name.
  */
 export function unknownKeys(
   prefix: string,

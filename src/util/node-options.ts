@@ -5,9 +5,10 @@ const PRELOAD = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/;
 const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
 /**
  * Matches the Node options that are passed on to our worker threads: those for module and DNS resolution, permissions,
- * and the reporting of errors and warnings. Process-wide options apply to threads anyway, and must be left out, because
- * Node rejects them in a worker's NODE_OPTIONS unless that string is unchanged. Node offers no list of the process-wide
- * options, so this is an allowlist.
+ * and the reporting of errors and warnings.
+ *
+ * Process-wide options must be left out, because Node rejects them in a worker's NODE_OPTIONS once that string differs
+ * from the parent's. They apply to the threads anyway. Node offers no list of them, so this is an allowlist.
  */
 const PER_THREAD =
   /^(-C$|--(no-)?(conditions|preserve-symlinks|(experimental-)?(strip-types|transform-types|require-module|detect-module|permission)|allow-|addons|dns-result-order|network-family-autoselection|enable-source-maps|warnings|deprecation|disable-warning|trace-(warnings|deprecation)|unhandled-rejections))/;

@@ -26,8 +26,8 @@ export const BOOLEAN = fromText(parseBoolean);
 /** The form for options whose name ends with `Ms`. The name gives the unit, so a bare number is accepted. */
 export const MS = fromText((text) => parseNumber(text) ?? parseDuration(text));
 /**
- * The form for lists. An empty text stays an error, because a variable that is empty by mistake must not turn off
- * encryption.
+ * The form for lists. Empty text is not converted to an empty list, and so fails validation. Otherwise a list of keys
+ * in a variable that is empty by mistake would turn off encryption.
  */
 export const LIST = fromText((text) => (parseList(text).length > 0 ? parseList(text) : undefined));
 export const PAIRS = fromText((text) => {
@@ -43,7 +43,7 @@ export function nested(forms: Readonly<Record<string, Form>>): Form {
   return (value) => converted(value, forms);
 }
 
-/** The options with their texts converted. The same object when there is nothing to convert. */
+/** Returns the options with each text value converted by its form, or the same object when nothing needs converting. */
 export function converted<T>(options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options !== 'object') return options;
   let result: T = options;

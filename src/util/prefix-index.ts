@@ -1,4 +1,7 @@
-/** Items by prefix. Finding those for a key costs one lookup per length of prefix, however many items there are. */
+/**
+ * Stores items by prefix. Finding the items whose prefix begins a key costs one lookup per distinct prefix length,
+ * however many items there are.
+ */
 export class PrefixIndex<T> {
   /** The items, indexed by the length of the prefix, then by the prefix. */
   readonly #byLength = new Map<number, Map<string, Set<T>>>();

@@ -2,8 +2,8 @@
 const SHOWN_CHARACTERS = 60;
 
 /**
- * Texts from the network may contain control characters. A terminal would execute them, so they could hide a
- * member or type something for the reader. This replaces each of them with a replacement character.
+ * Replaces each control character with U+FFFD. Texts from the network may contain control characters, which a terminal
+ * would execute. They could hide a member from a list, or inject input into the reader's terminal.
  */
 export function printable(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the ones that are looked for.

@@ -7,9 +7,9 @@
 /** Longest batch. It fits into one record of a link. */
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
- * Longest batch that fits into one datagram, leaving room for names, label and encryption. A longer message is never
- * batched. A batch must also stay within this limit if any of its messages is short enough to be sent as a datagram by
- * itself.
+ * Longest batch that fits into one datagram, leaving room for names, label and encryption. A single message above this
+ * size is never batched. A batch may exceed this size, up to BATCH_BYTES_MAX, only if each of its messages is too long
+ * to be sent as a packet by itself.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */
@@ -67,8 +67,9 @@ export function cutBatch(batch: Uint8Array, bytesMax: number): { data: Uint8Arra
 }
 
 /**
- * Derives the id of one message of a batch, by adding the message's index to the first two characters of the batch's
- * id. Leaves need this id, and so do members that receive the message outside the batch.
+ * Derives the id of one message of a batch. The first two characters of the batch's id are read as a 16-bit number, and
+ * the message's index is added to it. This id is needed when the message is delivered outside its batch, to a leaf or
+ * to a member.
  */
 export function entryIdOf(batchId: string, index: number): string {
   const sum = batchId.charCodeAt(0) + (batchId.charCodeAt(1) << 8) + index;

@@ -77,8 +77,8 @@ export const EXT_KEY = 'Hs';
  */
 export const LAYERS_KEY = 'Hl';
 /**
- * Map key of the time at which a member's process started: START_BYTES bytes, big-endian ms since 1970. It
- * distinguishes processes with the same name. It counts only when the member's layers contain START_BIT.
+ * Map key of the time at which a member's process started: START_BYTES bytes, big-endian ms since 1970. The start time
+ * distinguishes processes with the same name. It is ignored unless the member's layers field contains START_BIT.
  */
 export const START_KEY = 'Hb';
 export const START_BYTES = 6;
@@ -164,8 +164,8 @@ export const META_BYTES_MAX = 512;
 /**
  * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a larger step
  * is either forged or the refutation of a forged update. Without a limit, a single datagram could raise a member to the
- * largest incarnation, after which it could no longer refute anything. The limit still covers a member that has raised
- * its incarnation once per second for half a year.
+ * largest incarnation, after which it could no longer refute anything. The limit is still large enough to catch up in
+ * one step with a member that has raised its incarnation once per second for half a year.
  */
 export const LEAP_MAX = 0x1000000;
 /**

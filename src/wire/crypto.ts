@@ -86,8 +86,8 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
 }
 
 /**
- * The memory layout of a nonce source: the random start, then the count as a double. native/io/nonces.hpp draws from
- * the same memory.
+ * The memory layout of a nonce source: the random start, then the count as a double. The addon (native/io/nonces.hpp)
+ * takes its nonces from the same memory, so that both sides share one counter.
  */
 const NONCE_STATE = { count: 16, bytes: 24 } as const;
 const nonceStates = new WeakMap<NonceSource, Uint8Array>();
@@ -191,7 +191,10 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }
 
-/** The cipher of each key, looked up by the identity of the key's array, which a keyring keeps for a long time. */
+/**
+ * The cipher of each key. The lookup is by the identity of the key's array, which works because a keyring keeps the
+ * same array for a long time.
+ */
 const ciphers = new WeakMap<Uint8Array, Cipher>();
 
 export function cipherOf(key: Uint8Array): Cipher {

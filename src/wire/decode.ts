@@ -240,7 +240,10 @@ export function readCompress(reader: MsgpackReader): { algorithm: number; data: 
   return { algorithm, data };
 }
 
-/** Calls `read` at the value of every known field, in their order on the wire, and skips the others. */
+/**
+ * Walks a struct in wire order. For each known field, it calls `read` with the reader positioned at the field's value.
+ * Unknown fields are skipped.
+ */
 function each(reader: MsgpackReader, fields: readonly Uint8Array[], read: (field: number) => void): void {
   if (!reader.openStruct()) return;
   for (let i = 0; i < reader.entries && reader.ok; i++) {

@@ -30,9 +30,9 @@ export const FIELDS = {
 } as const;
 
 /**
- * Returns which field the value at the reader's position belongs to. `i` is its number in the struct that
- * openStruct opened. In a map this reads the key. The result is an index into `fields`, or -1 when the value
- * has to be skipped or reading failed.
+ * Identifies the next field of the struct that openStruct() has opened. `i` is the field's position in that struct. If
+ * the struct is a map, this reads the field's key. Returns an index into `fields`, or -1 when the value has to be
+ * skipped or reading failed.
  */
 export function nextField(reader: MsgpackReader, fields: readonly Uint8Array[], i: number): number {
   if (reader.structKind === STRUCT.list) return i < fields.length && !OWN.includes(fields[i] as Uint8Array) ? i : -1;

@@ -22,14 +22,14 @@ import type { Keyring } from './keyring.ts';
 
 /** What a link carries. All kinds but the first are opened only to members that announce MESSAGING_BIT. */
 export const LINK = {
-  /** Messages of the programs, and the requests to members that support no other kind of link. */
+  /** Carries the messages of programs. It also carries their requests if the peer supports no other kind of link. */
   program: 1,
   /** Messages of layers, which the engines handle. */
   layers: 2,
   /**
-   * Requests of the programs. A side that encrypts sends a session key in its first record. It encrypts all further
-   * records with that key, and restarts their sequence at 0. So the thread that takes over such a link needs no
-   * keyring.
+   * Carries the requests of programs. A side that encrypts sends a session key in its first record. It encrypts all
+   * further records with that key, and restarts their sequence at 0. So when the link is handed to another thread, that
+   * thread needs no keyring.
    */
   requests: 3,
 } as const;
@@ -65,7 +65,9 @@ export interface LinkRecord {
   readonly data: Uint8Array;
 }
 
-/** The keyring is read for each record, so a key rotation also applies to open links. */
+/**
+ * The encryption settings of a link. The keyring is read for each record, so a key rotation also applies to open links.
+ */
 export interface LinkKeys {
   readonly keyring: Keyring | undefined;
   readonly verifyIncoming: boolean;
@@ -206,7 +208,10 @@ export class RecordReader {
     return REJECT.none;
   }
 
-  /** `piece` is the end of the body, in the memory of the chunk. Returns the record, or a REJECT code. */
+  /**
+   * Completes the current record. `piece` is the last part of its body, a view of the received chunk. Returns the
+   * record, or a REJECT code.
+   */
   #endRecord(piece: Uint8Array): LinkRecord | number {
     const body = this.#body ?? piece;
     this.#body = undefined;
@@ -216,8 +221,8 @@ export class RecordReader {
     const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
     if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;
     const credit = this.#head.getUint32(13);
-    // Accept only version 1. The version of an envelope is not authenticated, and version 0 would remove bytes as
-    // padding.
+    // Accept only envelope version 1. The version byte is not authenticated, so an attacker could change it to 0, and
+    // decryption would then strip the end of the data as padding.
     const data = !isEncrypted ? new Uint8Array(body) : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
     if (body !== piece) incoming.giveBack(body);
     return typeof data === 'object' ? { flags, credit, data } : REJECT.decryptFailed;

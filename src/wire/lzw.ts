@@ -142,8 +142,8 @@ export function lzwDecompress(source: Uint8Array, out: Uint8Array): number {
       if (at >= limit) return -REJECT.oversized;
       out[at++] = code;
     } else {
-      // A code that is defined by this very step stands for the previous string plus that string's first
-      // byte. Copying forward gives exactly this.
+      // A code may refer to the dictionary entry that this very step defines. That entry is the previous string plus
+      // that string's first byte, which is exactly what an overlapping forward copy produces.
       const isNew = code === next && previousStart >= 0;
       const copyFrom = isNew ? previousStart : (starts[code] as number);
       length = isNew ? previousLength + 1 : (lengths[code] as number);

@@ -21,9 +21,12 @@ export const NOTE = {
   map: 3,
   /** Records that every member gets once: hops left u8 | length of the map's name u8 | name | rumors. */
   records: 4,
-  /** To our engine: length of the map's name u8 | name | its checksum u32 LE, or nothing when it is closed. */
+  /**
+   * A note to our own engine, which sets a map's checksum: length of the map's name u8 | name | checksum u32 LE. The
+   * checksum is omitted when the map has been closed.
+   */
   checksum: 5,
-  /** From our engine: id of a map u32 LE. See Layer.checksumDiffers(). */
+  /** A note from our own engine that a map's checksum differs (Layer.checksumDiffers()): id of the map u32 LE. */
   differs: 6,
 } as const;
 

@@ -222,10 +222,9 @@ export class MsgpackReader {
   }
 
   /**
-   * Skips up to `pending` values; a container counts as its contents. Returns how many are still missing when
-   * the bytes end. `pos` is then at the first incomplete value, so a later call with more bytes and the
-   * returned number continues there. No recursion, so deep nesting does no harm. Sets the status on malformed
-   * input.
+   * Skips up to `pending` values, including the contents of containers. If the bytes end first, it returns how many
+   * values are still missing, and leaves `pos` at the first incomplete one. To continue, call it again with more bytes
+   * and the returned number. It does not recurse, so deep nesting does no harm. Sets the status on malformed input.
    */
   skipSome(pending: number): number {
     if (this.status !== REJECT.none) return pending;
@@ -249,7 +248,7 @@ export class MsgpackReader {
     return left;
   }
 
-  /** Skips values whose first byte encodes their length. A list of members has hardly any others. */
+  /** A fast path that skips values whose first byte encodes their length. Nearly all values in a member list do. */
   #skipShort(pending: number): number {
     const { bytes, end } = this;
     let { pos } = this;

@@ -40,14 +40,14 @@ export interface SealOptions {
   readonly compress?: CompressFunction;
   /** Another LZW decoder, for streams. */
   readonly decompress?: DecompressFunction;
-  /** Another way to find the end of a list of members on a stream. */
+  /** Another implementation of skipStructs(), which finds the end of a list of members on a stream. */
   readonly skipStructs?: typeof skipStructs;
 }
 
 export const CRC_HEADER_BYTES = 5;
 /**
- * These message types are never compressed. Only messages with long names would get shorter, by a few bytes, and the
- * attempt costs more than the rest of a probe.
+ * These message types are never compressed. Only messages with long names would get shorter, and only by a few bytes.
+ * Trying to compress them would cost more CPU time than all other work of a probe.
  */
 const UNCOMPRESSED: ReadonlySet<number | undefined> = new Set([
   MESSAGE.ping,
@@ -112,8 +112,8 @@ export class PacketSeal {
   }
 
   /**
-   * True when we have no keys and these unreadable bytes may be an encrypted message. Encrypted messages
-   * begin with 0 or 1, as pings do, so ask this only after reading them has failed.
+   * True when we have no keys, and these unreadable bytes may be an encrypted message. An encrypted message begins with
+   * the byte 0 or 1, but so does a plain ping. So call this only after parsing the bytes has failed.
    */
   mayBeEncrypted(bytes: Uint8Array): boolean {
     const { keyring } = this.#options;

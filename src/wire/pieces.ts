@@ -2,9 +2,9 @@ const PIECE_BYTES_MIN = 4096;
 const PIECE_BYTES_MAX = 1024 * 1024;
 
 /**
- * Collects a known number of bytes that arrive in small chunks. The pieces are never joined into one array,
- * because copying 20 MiB takes longer than a turn should. However small the chunks are, the pieces need
- * little more than twice the memory of what has arrived.
+ * Collects a known number of bytes that arrive in small chunks, and stores them in several arrays, the pieces. The
+ * pieces are never joined into one array, because copying 20 MiB takes longer than a turn should. However small the
+ * chunks are, the pieces use little more than twice the memory of the bytes that have arrived.
  */
 export class Pieces {
   readonly parts: Uint8Array[] = [];

@@ -8,8 +8,8 @@ export const SERF_VERSIONS = { min: 2, max: 5, current: 4 } as const;
 /** A Serf message is one of these bytes and a msgpack map. */
 const TYPE = { leave: 0, join: 1, state: 2 } as const;
 /**
- * The highest accepted Lamport time. Lamport times have 64 bits, but no Serf pool gets this far, and doubles below this
- * limit can be incremented exactly.
+ * The highest accepted Lamport time. Serf's times have 64 bits, but we store them as doubles, which can be incremented
+ * exactly below this limit. No real Serf cluster gets this far.
  */
 const TIME_MAX = 2 ** 52;
 const INTENT_BYTES_MAX = NAME_BYTES_MAX + 64;
@@ -30,7 +30,7 @@ export interface Intent {
   readonly isLeave: boolean;
 }
 
-/** The user state of a push/pull, without user events and queries. */
+/** The part of Serf's user state in a push/pull that we use. It omits Serf's user events and queries. */
 export interface SerfState {
   /** The sender's Lamport clock. */
   readonly time: number;

@@ -10,9 +10,9 @@ import { BodyScan, isStreamType } from './stream-body.ts';
 import type { StreamLimits } from './stream-limits.ts';
 
 /**
- * The part of reading or writing a stream message whose cost grows with its length. A job is plain data, so
- * it can run here or on another thread. `open` removes encryption and compression and finds the end of the
- * message; `pack` makes the compress message.
+ * A job is the expensive part of reading or writing a stream message, whose cost grows with the message's length. It is
+ * plain data, so it can run on this thread or on another. An `open` job removes encryption and compression, and finds
+ * the end of the message. A `pack` job compresses a message.
  */
 export interface OpenJob {
   readonly kind: 'open';
@@ -72,7 +72,7 @@ const scratch = new Uint8Array(4 * CAPACITY_BYTES_MIN);
 
 export const BODY_TEXT = 'message cannot be read or is beyond a limit';
 
-/** Opens a message if that takes no more than about `bytesMax` of work; else returns undefined. */
+/** Opens a message if it has at most `bytesMax` bytes, both before and after decompression. Else returns undefined. */
 export function openIfSmall(job: OpenJob, coders: Coders, bytesMax = LARGE_BYTES): OpenOutcome | undefined {
   if (job.envelope) {
     if (job.envelope.length > bytesMax) return undefined;
@@ -139,11 +139,11 @@ function inflated(job: OpenJob, plain: Uint8Array | number, coders: Coders): Ope
   return completed(job, plain, coders);
 }
 
-/** Checks a message that is complete, because an outer layer said how long it is. */
+/** Validates a message that is known to be complete, because its encryption or compression layer gave its length. */
 function completed({ acceptor, isCompressed, limits }: OpenJob, bytes: Uint8Array, coders: Coders): OpenOutcome {
   const type = bytes[0] as number;
-  // Refuse a compressed delta push-pull. It is never sent compressed, because its rows are packed already, and 69 KB of
-  // LZW could expand to five million rows.
+  // Refuse a compressed delta push-pull, because 69 KB of LZW could expand to five million rows. Honest members never
+  // compress one, since its rows are packed already.
   if (!isStreamType(type, acceptor) || (isCompressed && type === MESSAGE.sync)) return unknownType(type);
   const end = new BodyScan(type, 1, limits, coders.skipStructs).advance(bytes, bytes.length);
   if (end <= 0) return { code: end === 0 ? REJECT.truncated : -end, text: BODY_TEXT, answered: false };

@@ -208,7 +208,8 @@ export class StreamReader {
   /** Bytes of memory that the unfinished message uses. */
   get heldBytes(): number {
     const { data, envelope } = this.#deferred ?? {};
-    // Unwritten capacity needs no physical memory. A share of it is still counted, because it uses address space.
+    // Buffer capacity that was never written needs no physical memory. Still count a share of it, because it uses
+    // address space.
     const { length } = this.#bytes;
     const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
     return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);

@@ -37,8 +37,8 @@ export const SYNC_PART = {
   /** A sketch of the sender's table. */
   sketch: 1,
   /**
-   * The sender's items are divided into ranges by name half and summed per range. This part has the lowest byte of each
-   * sum, from which the receiver estimates how much the two tables differ.
+   * This part lets the receiver estimate how much the two tables differ. The sender divides its items into ranges by
+   * their name half, and sums each range. The part holds the lowest byte of each sum.
    */
   ranges: 2,
   /** Blocks of rows that the receiver may lack. */
@@ -46,8 +46,8 @@ export const SYNC_PART = {
   /** Name halves of items that the sender lacks. */
   wants: 8,
   /**
-   * A flag without bytes. The message contains all of the sender's rows, and the sender asks for every row that it
-   * lacks.
+   * A flag without bytes. The message contains all of the sender's rows, and the receiver should answer with every row
+   * that is missing from them.
    */
   wantsAll: 16,
   /** The state that the application adds (localState). */

@@ -6,7 +6,10 @@ export type Tags = Readonly<Record<string, string>>;
 
 /** First byte of metadata that contains tags. No UTF-8 text begins with it. */
 const TAGS = 255;
-/** Serf reads metadata without tags as the value of the tag "role". */
+/**
+ * The tags of a member with empty metadata. Serf reads any metadata that is not in the form of tags as the value of the
+ * tag "role".
+ */
 const NO_ROLE: Tags = Object.freeze({ role: '' });
 
 /** Encodes tags as metadata, in the form of Serf. The order of the tags does not matter. */

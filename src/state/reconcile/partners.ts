@@ -1,11 +1,13 @@
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * Chooses the member for the next exchange. Choosing any member with equal chance spreads updates fastest. Choosing
- * near members more often reduces long-distance traffic (Demers et al. 1987, §3). There are two distributions. One is
- * proportional to distance^-a, which suits sites that are evenly spread along lines. The other uses Q(d), the number of
- * candidates within distance d. It suits any layout, and is what the authors used. With a = 2 it reduced the traffic of
- * their transatlantic link to a thirtieth, and reaching everybody took less than twice as long.
+ * Chooses the member for the next exchange. A uniform choice spreads updates fastest, but preferring near members
+ * reduces long-distance traffic (Demers et al. 1987, §3).
+ *
+ * There are two ways to prefer near members; `a` is the `exponent`. In the first, a member's chance is proportional to
+ * distance^-a, which suits sites that are evenly spread along lines. The second replaces the distance d by Q(d), the
+ * number of candidates within that distance, and suits any layout. The authors used the second. With a = 2, it cut the
+ * traffic on their transatlantic link to a thirtieth, and less than doubled the time to reach everybody.
  */
 export interface PartnerChoice {
   /**
@@ -14,8 +16,8 @@ export interface PartnerChoice {
    */
   readonly exponent: number;
   /**
-   * Distance of a candidate, above 0, in any unit (round-trip time in ms, hops), because only ratios matter.
-   * Invalid distances count as the nearest.
+   * Returns a candidate's distance, above 0. Any unit works (round-trip time in ms, hops), because only ratios matter.
+   * A candidate with an invalid distance counts as one of the nearest.
    */
   readonly distance: (candidate: number) => number;
   /** Use the number of nearer candidates instead of the distance. Default false. */

@@ -49,8 +49,8 @@ export interface PeelBackOptions extends ConversationOptions {
 /**
  * "Peel back and rumor" (Demers et al. 1987, §1.5). Both sides send records, the most recently updated first, until
  * their checksums are equal. This is cheap when all differences are recent, and it needs neither versions nor trees.
- * When an old record differs, it sends everything that is more recent. A store moves each record that is new to it to
- * the front of its list, which pushes the other records back.
+ * When an old record differs, however, all more recent records are sent before it. "Recent" refers to each store's own
+ * list of changes: a record that is new to a store goes to the front of that list, whenever it was written.
  */
 export class PeelBackConversation implements Conversation {
   needsFull = false;

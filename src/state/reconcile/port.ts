@@ -28,13 +28,13 @@ export interface StateEntry {
   /** The writer: name and generation of a node in one text, at most WRITER_BYTES_MAX bytes of UTF-8. */
   readonly writer: string;
   /**
-   * Number of this write among those of its writer: an integer from 1 up, below 2^52. Each number is used
-   * only once.
+   * The number of this write among its writer's writes: an integer from 1 up, below 2^52. Each number is used only
+   * once.
    */
   readonly sequence: number;
   /**
-   * Stamp of the hybrid logical clock: milliseconds, an integer below 2^48, and the counter within one, below
-   * 2^16.
+   * The stamp of the hybrid logical clock: a time in ms (an integer below 2^48), and a counter that orders the writes
+   * within one ms (below 2^16).
    */
   readonly timeMs: number;
   readonly counter: number;
@@ -50,10 +50,11 @@ export const WRITER_BYTES_MAX: number = MAP_LIMIT.writerBytes;
 export const VALUE_BYTES_MAX: number = MAP_LIMIT.valueBytes;
 
 /**
- * What a store knows of one writer. A sequence number is *covered* when the store has accepted that write, or one that
- * replaces it. All sequences up to `max` are covered, and the covered sequences are the store's *coverage*. Tombstones
- * up to `gc` may have been collected. A member that covers less than `gc` may have missed those deletions, so later
- * writes alone cannot bring it up to date (chitchat's last_gc_version).
+ * What a store knows of one writer. A sequence number is *covered* when the store has accepted that write, or a write
+ * that replaces it. The covered sequences are the store's *coverage*. All sequences up to `max` are covered.
+ *
+ * Tombstones with a sequence up to `gc` may have been collected. A member whose coverage ends below `gc` may have
+ * missed those deletions, so later writes alone cannot bring it up to date (chitchat's last_gc_version).
  *
  * A writer may hear that others cover sequences that it has not written, because a member is malicious or because the
  * writer has lost its state. It must not reuse those sequences (see store/own-writers.ts).
@@ -63,15 +64,15 @@ export interface WriterVersion {
   readonly max: number;
   readonly gc: number;
   /**
-   * Further covered runs [first, last] above `max`, as pairs in ascending order that do not touch. They come
-   * from rumors that arrived before earlier ones. Some runs may be missing.
+   * Runs of covered sequences above `max`, as a flat list of pairs [first, last]. The runs are in ascending order and
+   * do not touch. They arise when rumors arrive out of order. The list may omit some runs.
    */
   readonly ahead: readonly number[];
 }
 
 /**
- * A claim of coverage. It means: "With these entries you have everything of `writer` after `from` up to `to` that I
- * have." The receiver's coverage grows if it already reached `from`.
+ * A sender's claim about coverage. It means: "Together with the entries that I have sent, you have all of my records of
+ * `writer` with a sequence in (from, to]." If the receiver's coverage already reaches `from`, it grows to `to`.
  */
 export interface Cover {
   readonly writer: string;
@@ -100,8 +101,9 @@ export interface ApplyResult {
    * reported the coverage. These entries are refused, and the sender is asked to discard its copies. This makes it safe
    * to collect tombstones.
    *
-   * This works only if coverage is accurate. So a store claims to cover only what it has accepted, what exchanges have
-   * reported (covers), and what its own rules have removed (expired values, records of a dead owner).
+   * The inference holds only if coverage is accurate. So a store covers a write only in three cases: it has accepted
+   * the write, an exchange has reported it in a Cover, or the store's own rules have removed it (an expired value, or a
+   * record of a dead owner).
    */
   readonly obsolete: readonly number[];
 }
@@ -124,8 +126,9 @@ export interface ReconcileStore {
   read(slot: number): StateEntry;
   /**
    * Accepts those entries that are newer than the stored records, then applies the covers. Never throws for data from
-   * the network. When two entries have the same key, all nodes must pick the same winner. The choice must consider
-   * every field in the fingerprint, even kind and value. Otherwise two nodes could keep different records for ever.
+   * the network. When two entries have the same key, all nodes must pick the same winner. So the tie-break must
+   * consider every field that goes into a record's fingerprint, even kind and value. Otherwise two nodes could keep
+   * different records for ever.
    */
   apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult;
   /**
@@ -145,17 +148,17 @@ export interface RangeSum {
 }
 
 /**
- * Slots by position, which is the upper 32 bits of the keyed hash of the key. So all versions of a key have
- * the same position, and keys are evenly spread whoever chooses them. A range is a prefix: the `depth` upper
- * bits (0 to 32) of its positions, right-aligned.
+ * An index of slots by position. A record's position is the upper 32 bits of a keyed hash of the record's key. So all
+ * versions of a key have the same position, and positions are evenly spread whoever chooses the keys. A range is the
+ * set of positions whose upper `depth` bits (0 to 32) equal `prefix`, which holds those bits right-aligned.
  */
 export interface HashIndexView {
   readonly size: number;
-  /** Shows whether two stores use the same hash key, u32. Otherwise their sums cannot be compared. */
+  /** A u32 that identifies the hash key. The sums of two stores can be compared only if their ids are equal. */
   readonly keyId: number;
   /**
-   * Writes the sum of a range to `out`. Takes constant time down to the buckets (2 to 4 records); smaller
-   * ranges cost the length of a bucket.
+   * Writes the sum of a range to `out`. This takes constant time for ranges of at least one bucket (2 to 4 records).
+   * For a smaller range, it scans the bucket.
    */
   sum(prefix: number, depth: number, out: RangeSum): void;
   /**
@@ -241,9 +244,10 @@ export interface ConversationStats {
 }
 
 /**
- * A comparison with one other store. The sides take turns. One side calls begin(). The other one calls receive() and
- * returns the reply, and then the messages of next(). This continues until there is no reply to the last message of a
- * turn. Between messages an exchange keeps no positions in the store, so the store may change.
+ * A comparison with one other store, in which the two sides take turns. One side opens it with begin(). A side passes
+ * each incoming message to receive(), and sends the reply, followed by any messages from next(). The comparison ends
+ * when the last message of a turn gets no reply. A conversation keeps no cursor into the store between messages, so the
+ * store may change meanwhile.
  */
 export interface Conversation {
   readonly stats: ConversationStats;
@@ -278,8 +282,8 @@ export interface ConversationOptions {
    */
   readonly window?: number;
   /**
-   * A u32 that is different for each exchange. So if two short fingerprints are equal by accident, they differ in the
-   * next exchange.
+   * A u32 that is mixed into short fingerprints, and differs for each exchange. So two fingerprints that collide by
+   * accident will differ in the next exchange.
    */
   readonly salt: number;
 }
@@ -292,6 +296,6 @@ export interface Strategy {
   /** First byte of its messages. */
   readonly id: number;
   converse(store: ReconcileStore, options: ConversationOptions): Conversation;
-  /** About how many records differ, judged by the other side's opening. */
+  /** Estimates how many records differ, from the other side's opening message. */
   estimate?(store: ReconcileStore, salt: number, opening: Uint8Array): number;
 }

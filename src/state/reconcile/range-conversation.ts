@@ -38,7 +38,10 @@ export interface RangePlan {
   readonly openBits: number;
   /** Number of children of any node other than the root, as a power of two. */
   readonly splitBits: number;
-  /** A range with no more records than this is listed, not split. 0 = only at `leafDepth`. */
+  /**
+   * A range with at most this many records is sent as a list of ids instead of being split further. With 0, ranges are
+   * listed only at `leafDepth`.
+   */
   readonly leafItems: number;
   /** Ranges at this depth are always listed. */
   readonly leafDepth: number;
@@ -52,13 +55,13 @@ const VERSIONS_BYTES_MAX = 2048;
 /** Maximum number of runs of a writer in one message. */
 const RUNS_MAX = 16;
 /**
- * Maximum number of open tasks. Even a few thousand are unusual, because the tree is walked depth first. Tasks that do
- * not fit are found again in the next exchange.
+ * Maximum number of pending tasks (see Task). Even a few thousand are unusual, because the tree is walked depth first.
+ * Tasks beyond the limit are dropped, and the next exchange finds their differences again.
  */
 const TASKS_MAX = 131_072;
 /**
- * When the peer sends a list or a request for a range in which we have more records than this, we answer with sums. No
- * honest peer would have listed such a range.
+ * If the peer sends a list or a request for a range in which we have more records than this, we answer with the sums of
+ * sub-ranges instead. No honest peer would have listed such a large range.
  */
 const LISTED_MAX = 1024;
 /**
@@ -67,12 +70,12 @@ const LISTED_MAX = 1024;
  */
 const VISITS_MAX = 32_768;
 /**
- * Maximum number of records that are sent in one exchange: this many times the size of the store, plus some. A
- * side that still asks for more is not honest.
+ * One exchange sends at most SENT_MULT times the number of stored records, plus SENT_EXTRA. A peer that asks for more
+ * is not honest.
  */
 const SENT_MULT = 4;
 const SENT_EXTRA = 4096;
-/** When a whole range is sent, it is divided until no more records than this are visited at once. */
+/** To send a whole range, we halve it until each piece has at most this many records. */
 const SEND_AT_ONCE = 64;
 
 type Task =
@@ -112,7 +115,10 @@ export class RangeConversation implements Conversation {
   #visits = 0;
   /** True when a record did not fit into the present message. */
   #isFull = false;
-  /** The writers whose records were sent or received. Their versions (port.ts) go into a message first. */
+  /**
+   * The writers whose records were sent or received. When not all versions (WriterVersion in port.ts) fit into a
+   * message, those of these writers go first.
+   */
   readonly #touched = new Set<string>();
 
   constructor(store: ReconcileStore, plan: RangePlan, options: ConversationOptions & { readonly isQuiet?: boolean }) {
@@ -333,8 +339,8 @@ export class RangeConversation implements Conversation {
   }
 
   /**
-   * Adds a record to the message, or its id to `left` for the next one. A record that exceeds the budget is sent as the
-   * first record of a message.
+   * Adds a record to the message. If it does not fit, its id is appended to `left`, for the next message. The first
+   * record of a message is always added, even if it alone exceeds the budget.
    */
   #put(draft: RangeDraft, slot: number, low: number, high: number, left: number[]): void {
     const fits = !this.#isFull && draft.entries < ENTRIES_MAX;
@@ -393,7 +399,7 @@ export class RangeConversation implements Conversation {
   /** Makes a message of the collected parts. More may follow. */
   #say(draft: RangeDraft): Uint8Array {
     const hasMore = this.#tasks.length > 0;
-    // Only messages with records may be sent several in a row. A message with sums or lists should be answered first.
+    // Send the next message without waiting only if this one has records. One with only sums or lists needs an answer.
     const isStream = this.#exchangeState.stream(hasMore && draft.entries > 0);
     if (hasMore) return this.#send(draft, isStream ? RANGE_FLAG.stream : RANGE_FLAG.more, undefined, []);
     const roots = this.#roots();

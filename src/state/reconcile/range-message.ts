@@ -56,13 +56,13 @@ export interface Range {
   readonly depth: number;
 }
 
-/** Fingerprints of the 2^bits parts of a range. The plan defines the words per fingerprint. */
+/** Fingerprints of the 2^bits parts of a range. RangePlan.sumWords gives the number of words per fingerprint. */
 export interface SumsPart extends Range {
   readonly bits: number;
   readonly sums: Uint32Array;
 }
 
-/** Ids of the records in a range. The plan defines the words per id. */
+/** Ids of the records in a range. RangePlan.idWords gives the number of words per id. */
 export interface IdsPart extends Range {
   readonly ids: Uint32Array;
 }
@@ -92,7 +92,10 @@ export interface Widths {
   readonly idWords: number;
 }
 
-/** Collects the parts of one message. Entries are encoded at once, because they are views of a store. */
+/**
+ * Collects the parts of one message. An entry is encoded as soon as it is added, because its bytes are views that
+ * become invalid when the store changes.
+ */
 export class RangeDraft {
   readonly pulls: Range[] = [];
   readonly sums: SumsPart[] = [];

@@ -42,7 +42,7 @@ interface Message {
   readonly digest: readonly WriterVersion[];
 }
 
-/** The records of one writer that have to be sent, and about how many they are. */
+/** The sequence ranges of one writer that we have to send, and the approximate number of records in them. */
 interface Pending {
   readonly spans: Spans;
   count: number;
@@ -62,17 +62,20 @@ export interface ScuttlebuttOptions extends ConversationOptions {
  * What does not fit into a message follows in the next one. If the conversation ends early, the next digest
  * shows what has arrived, and the rest is sent then.
  *
- * Some covered writes no longer exist, because later writes replaced them. Their coverage is reported only at the end,
- * after every record that could have replaced them. Otherwise the receiver would cover a write while it has no record
- * for that key. It would take the key for deleted, and refuse the old record from another member.
+ * A write W that the sender covers may no longer exist, because a later write of the same key has replaced it. The
+ * sender therefore reports such coverage only at the end of its delta, after every record that could be the
+ * replacement. Otherwise the receiver could cover W while it has no record for that key. It would conclude that the key
+ * was deleted, and refuse W when another member sends it.
  *
- * Writers with the most records come first (scuttle-depth, the order with the lowest staleness in the paper's
- * figures). Two things differ from the paper: budgets are in bytes, and digests contain the runs that rumors
- * brought out of order. So a single lost rumor does not cause everything after it to be sent again.
+ * Writers with the most records are sent first (scuttle-depth, the order with the lowest staleness in the paper's
+ * figures). Two things differ from the paper. First, budgets are in bytes. Second, a digest lists not only the highest
+ * sequence up to which a writer is covered, but also the covered runs above it, which arise when a rumor is lost or
+ * overtaken. So a single lost rumor does not cause all later writes to be sent again.
  *
- * This strategy finds differences in coverage, not in records. When one side has deleted a tombstone, the
- * other may still have the old record. And when a digest does not fit into one message, coverage is not
- * updated. Both cases set `needsFull`.
+ * This strategy compares coverage, not records, so it can miss differences in two cases. When one side has collected a
+ * tombstone, the other may still hold the deleted record. And when a digest does not fit into one message, coverage is
+ * not updated. In both cases the conversation sets `needsFull`, which tells the caller to follow up with a strategy
+ * that compares all records.
  */
 export class ScuttlebuttConversation implements Conversation {
   needsFull = false;
@@ -88,9 +91,9 @@ export class ScuttlebuttConversation implements Conversation {
   readonly #body = new MessageWriter();
   /** What the peer will cover after all pending records have been sent. */
   #covers: Cover[] = [];
-  /** The stamp of our newest change at the time when we worked out what the peer lacks. */
+  /** The stamp of the newest entry in the store's list of recent changes, when we worked out what the peer lacks. */
   #since: number | undefined;
-  /** The changes that came from the peer, as intervals of stamps (after, up to]. */
+  /** The entries in the store's list of recent changes that the peer has caused, as stamp intervals (after, up to]. */
   readonly #theirs: number[] = [];
   /** True while the peer has not yet reported everything that it lacks. */
   #isAsking = false;
@@ -112,7 +115,7 @@ export class ScuttlebuttConversation implements Conversation {
     const digest: WriterVersion[] = [];
     const all = this.#store.log.versions();
     let capacity = this.#exchangeState.budgetBytes - HEAD_BYTES;
-    // When not all versions fit, start at a different place each time.
+    // When not all versions fit into the digest, start at a different writer in each exchange, so that all get a turn.
     const start = all.length > 0 && bytesOfAll(all) > capacity ? this.#salt % all.length : 0;
     for (let i = 0; i < all.length; i++) {
       const version = all[(start + i) % all.length] as WriterVersion;
@@ -263,8 +266,8 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   /**
-   * Scuttle-depth: first the writer with the most records, each writer's records in their order. Returns the
-   * number of written entries.
+   * Writes pending records in scuttle-depth order: the writer with the most records first, and each writer's records by
+   * ascending sequence. Returns the number of written entries.
    */
   #fill(writer: EntryWriter, body: MessageWriter, capacity: number): number {
     const { log } = this.#store;

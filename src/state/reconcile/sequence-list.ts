@@ -46,8 +46,8 @@ export class SequenceList {
       return;
     }
     if (block.length === 2 * BLOCK_MAX) {
-      // A writer usually appends. Then keep the full block and begin a new one, instead of splitting it into
-      // two halves.
+      // New sequences usually come at the end. In that case, leave the block full and begin a new one, instead of
+      // splitting it into two halves.
       const keep = at === block.length && index === this.#blocks.length - 1 ? block.length : BLOCK_MAX;
       const rest = block.splice(keep);
       this.#blocks.splice(index + 1, 0, rest);

@@ -9,8 +9,8 @@ import { SequenceList } from './sequence-list.ts';
 const AHEAD_MAX = 256;
 
 /**
- * Once this many writers are known, coverage of a new writer is ignored unless we store one of its records. A member
- * could otherwise invent any number of writers.
+ * Once this many writers are known, we ignore reported coverage of an unknown writer. Such a writer is added only when
+ * we store one of its records. A member could otherwise invent any number of writers.
  */
 const WRITERS_MAX = 65_536;
 
@@ -28,7 +28,10 @@ class Writer extends SequenceList {
   max = 0;
   gc = 0;
   ahead = NO_RUNS;
-  /** The hash of the writer's version as it is included in the sum, as signed words; 0, 0 when it is not included. */
+  /**
+   * The hash that this writer's version currently contributes to the sum of all versions, as signed words; 0, 0 when it
+   * contributes nothing.
+   */
   low = 0;
   high = 0;
   /** The hash of its name, as signed words; 0, 0 until it is needed. */
@@ -190,8 +193,8 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Forgets a writer without records; returns false when it has some. Afterwards all its writes are new
-   * again.
+   * Forgets a writer that has no stored records, including its coverage, so that all its writes count as unseen again.
+   * Returns false when the writer is unknown or still has records.
    */
   forget(name: string): boolean {
     const writer = this.#writers.get(name);

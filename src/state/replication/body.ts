@@ -39,7 +39,10 @@ export const BODY = {
   relayed: 10,
 } as const;
 
-/** A pseudo BODY value for rumors that every member gets once. They travel as NOTE.records. */
+/**
+ * Stands in for a BODY value, for rumors that are sent to every member once instead of being gossiped. It never appears
+ * on the wire: such rumors travel as NOTE.records.
+ */
 export const RECORDS = 0xff;
 
 /**

@@ -1,7 +1,10 @@
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 
-/** Clocks within this many ms count as agreeing. Two members then differ by less than the default clockDriftMaxMs. */
+/**
+ * Two clocks agree when they differ by at most this many ms. Two members that both agree with the majority's clock then
+ * differ by less than the default clockDriftMaxMs.
+ */
 const TOLERANCE_MS = 20_000;
 /** Members that are asked in one vote. */
 const VOTERS = 7;
@@ -11,8 +14,8 @@ const TRIES = 3;
 /** An answer with a longer round trip than this is ignored, ms. Its sender was paused, so its time is stale. */
 const ROUND_TRIP_MAX_MS = 2000;
 /**
- * Ages are measured over the network, so two ages that differ by less than this many ms count as equal, and the
- * member's name breaks the tie.
+ * Without a majority, the time that has been in use the longest wins. These ages are measured over the network, so two
+ * that differ by at most this many ms count as equal, and the member's name breaks the tie.
  */
 const SAME_AGE_MS = 250;
 /** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
@@ -33,8 +36,8 @@ export interface ClusterClockPort {
   /** Called when the machine's clock has jumped, so that writes from now on may get a wrong timestamp. */
   doubted(): void;
   /**
-   * Called when the time in use has jumped. `isVoted` is true when the cause was a vote of the other members' clocks,
-   * and not the machine's clock.
+   * Called when the time that the maps use has jumped. `isVoted` is true when the cause was a vote among the members'
+   * clocks, and false when it was the machine's clock.
    */
   stepped(byMs: number, isVoted: boolean): void;
   /** Called when a vote is over. `errorMs` is how far the machine's clock is ahead of the time in use. */
@@ -47,7 +50,7 @@ interface Ballot {
   /** `machineMs` is the clock of the member's machine. `usedMs` is the possibly corrected time that its maps use. */
   readonly machineMs: number;
   readonly usedMs: number;
-  /** Since when it has used this time, on our monotonic clock. */
+  /** Since when the member has used its present time base, on our monotonic clock. */
   readonly sinceMs: number;
 }
 
@@ -58,9 +61,10 @@ interface Vote {
 }
 
 /**
- * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it is the
- * time of the majority. A node cannot decide by itself whether a jump of its clock is a correction or a fault, so it
- * keeps its time until the others have answered. They are asked only when there is a reason for doubt.
+ * The time that a node's maps use. It is the machine's clock as long as most members' clocks agree with it. Otherwise
+ * it is the time of the majority. A node cannot tell by itself whether a jump of its clock is a correction or a fault.
+ * So it ignores the jump until it has asked the other members for their times, which is called a vote. Votes are held
+ * only when there is a reason for doubt.
  */
 export class ClusterClock {
   readonly #port: ClusterClockPort;

@@ -2,8 +2,8 @@ import type { Prng } from '../../util/prng.ts';
 import { type ExchangeReport, NO_MAP } from './exchanges.ts';
 
 /**
- * Number of members to compare with. One is not enough, because that member may also have just started, or also be
- * leaving.
+ * The number of members to compare a map with. One is not enough: that member may have just started and have no data
+ * yet, or may be about to leave.
  */
 export const MEMBERS = 3;
 /** When an exchange makes no progress for this long, ms, another member is asked in parallel. */

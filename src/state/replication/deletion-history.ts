@@ -7,7 +7,10 @@ const RETRY_MS = 250;
 const TRIES = 3;
 /** The number of members whose history is fetched after the map was opened. */
 const FIRST_SOURCES = 3;
-/** The shortest pause between two later fetches, ms. A history has up to 150 kB. */
+/**
+ * After the first fetch of a history, the shortest pause between two further fetches, ms. It is long, because a history
+ * has up to 150 kB.
+ */
 const PAUSE_MS = 300_000;
 /** A requested history is accepted for this long, ms: the timeout of a stream. */
 const ANSWER_MS = 15_000;
@@ -55,9 +58,9 @@ export class DeletionHistory {
   }
 
   /**
-   * Call this after comparing the map with a member. Only then have we seen the writes that its deletion history refers
-   * to, so only then is that history useful. `isOlder` is true when the member's replica has existed for longer than
-   * ours.
+   * Call this after comparing the map with a member. The member's deletion history is useful only from then on, because
+   * we must first have seen the writes that it refers to. `isOlder` is true when the member's replica has existed for
+   * longer than ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =
@@ -99,7 +102,8 @@ export class DeletionHistory {
     const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];
     if (!input.isComplete()) return false;
     const { tombstones, index, limitMs } = this.#store;
-    // With a different secret, the member's buckets stand for different keys, so its history is ignored.
+    // Ignore a history that we did not request. Also ignore it if the member has a different hash key, because its hash
+    // buckets then stand for different keys than ours.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
     tombstones.purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
     this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);

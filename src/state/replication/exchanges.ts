@@ -11,7 +11,9 @@ import { STRATEGIES } from '../reconcile/strategies.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';
 
-/** Maximum number of exchanges that others may have open with one map. Further ones are asked to try again later. */
+/**
+ * Maximum number of exchanges that other members may have open with one map. Further openers are told to retry later.
+ */
 const ACCEPTED_MAX = 8;
 /** Approximate bytes of messages per stream. */
 const BATCH_BYTES = 256 * 1024;
@@ -25,7 +27,7 @@ const FINISHED_MAX = 64;
  * the exchange has ended, and is sent in case the other side still waits for an answer.
  */
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
-/** The upper three bits of that byte are the number of a packet. */
+/** The upper three bits of the flags byte hold the packet's sequence number (see retransmission.ts). */
 const NUMBER_SHIFT = 5;
 /** Maximum number of bytes in front of the message in a packet: id, flags and length. */
 const PACKET_HEAD_BYTES = 9;
@@ -76,7 +78,7 @@ interface Exchange {
   /** `outbox` holds the messages that wait to be sent. `isStreamOpen` is true while a batch is being written. */
   outbox: Uint8Array[];
   isStreamOpen: boolean;
-  /** `isLast`: our own latest message ends the exchange. `areTheyDone`: the peer's latest message does. */
+  /** `isLast` is true when our latest message ends the exchange, and `areTheyDone` when the peer's latest does. */
   isLast: boolean;
   areTheyDone: boolean;
 }
@@ -90,7 +92,7 @@ export interface ExchangeOptions {
    * result to sent(). `isDense` is true when `body` is already compressed.
    */
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
-  /** Sends a packet again, in a form that older versions ignore. */
+  /** Retransmits a packet, in a form that older versions ignore. */
   readonly repeat?: (to: string, body: Uint8Array) => void;
   /** Called for each record that an exchange sends. */
   readonly sending?: (slot: number) => void;
@@ -100,9 +102,9 @@ export interface ExchangeOptions {
 }
 
 /**
- * Exchanges of one map with other members. It sends the messages of a strategy (reconcile/port.ts) as packets when a
- * single one is enough, otherwise over streams, one batch at a time. Each call of work() handles only one message, so a
- * large state never blocks the event loop for long.
+ * Runs the exchanges of one map with other members, by transporting the messages of a strategy (reconcile/port.ts). A
+ * reply that fits into one packet is sent as a packet. Longer replies go over streams, one batch of messages at a time.
+ * Each call of work() handles only one message, so a large state never blocks the event loop for long.
  */
 export class Exchanges {
   readonly #options: ExchangeOptions;
@@ -325,7 +327,7 @@ export class Exchanges {
     else if (turn.isDone) this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.over).toBytes());
   }
 
-  /** Sends the first message of a turn. A small message that is the only one goes as a packet. */
+  /** Sends the first message of our turn. It goes as a packet if it is small and no further messages follow it. */
   #reply(nowMs: number, exchange: Exchange, message: Uint8Array, isOneWay: boolean): void {
     exchange.turns++;
     const second = exchange.conversation.next(nowMs);

@@ -62,16 +62,16 @@ export class Handover {
     return false;
   }
 
-  /** Cancels the handover when the map has been closed, because there is nothing left to lose. */
+  /** Cancels the handover when the map has been closed. It reports success, because there is nothing left to lose. */
   cancel(): void {
     this.#request.done(true);
   }
 }
 
 /**
- * After an exchange that has sent records, runs a second one as confirmation. An exchange is complete for us once we
- * have sent everything, while the peer may still be applying the records. If we left then, the peer would conclude that
- * the rest of the transfer was lost.
+ * Wraps `exchange` so that an exchange that has sent records is followed by a second one, as confirmation. The first is
+ * complete for us once we have sent everything, but the peer may still be applying the records. If we left at that
+ * point, the peer would conclude that the rest of the transfer was lost.
  */
 function confirmed(exchange: ComparisonsPort['exchange']): ComparisonsPort['exchange'] {
   return (nowMs, peer, report) =>

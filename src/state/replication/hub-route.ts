@@ -9,11 +9,13 @@ const BUSY_WRITERS = 12;
 const OVERDUE_INTERVALS = 2;
 
 /**
- * Reduces the packets of a small cluster in which many members write. Such a cluster does not forward records through
- * slice leaders (spreader.ts). Each writer sends its records to every member, which takes n² packets when all write. So
- * while many members write, they send their records to one member instead, the hub, which forwards them to all in full
- * packets. The hub is the first member by name. The hub's program may be blocked, so each writer checks that its own
- * records come back from the hub.
+ * Reduces the number of packets in a small cluster in which many members write. Such a cluster does not forward records
+ * through slice leaders (spreader.ts). Instead, each writer sends its records to every member, which takes n² packets
+ * when all members write.
+ *
+ * So while many members write, they send their records to a single member, the hub, which forwards them to everybody in
+ * full packets. The hub is the first member by name. It forwards nothing while its program is blocked, so each writer
+ * checks that its own records come back from the hub.
  */
 export class HubRoute {
   readonly #node: string;
@@ -50,7 +52,7 @@ export class HubRoute {
     else this.#busyUntilMs = nowMs + 2 * this.#gossipMs;
   }
 
-  /** The member that gets our records now; undefined when we send them to all ourselves. */
+  /** The hub to which our records go now; undefined when we send them to all members ourselves. */
   choose(nowMs: number): string | undefined {
     if (nowMs >= this.#busyUntilMs) return undefined;
     const hub = [this.#node, ...this.#peers.near.names].sort()[0] as string;
@@ -68,7 +70,10 @@ export class HubRoute {
     if (this.#expected.size > 0) this.#expected.delete(slot);
   }
 
-  /** The records that the hub has not sent back. If there are any, the next records are sent directly too. */
+  /**
+   * Returns the slots of the records that the hub has not sent back in time. If there are any, we also stop using the
+   * hub for the next records.
+   */
   takeOverdue(nowMs: number): number[] {
     const slots: number[] = [];
     for (const [slot, dueMs] of this.#expected) {

@@ -17,7 +17,7 @@ export interface InitialSyncPort extends ComparisonsPort {
   isWaiting(): boolean;
   /** True while an exchange with this member runs, whoever has opened it. */
   isExchanging(peer: string): boolean;
-  /** For how long this copy, or one that it was compared with, has existed, ms. */
+  /** The age of this copy of the map, or of the oldest copy that it was compared with if that is higher, ms. */
   ageMs(nowMs: number): number;
   wallMs(): number;
 }
@@ -36,8 +36,8 @@ export class InitialSync {
   #comparisons: Comparisons;
   readonly #waiting: Synced[] = [];
   /**
-   * The members whose transfer to our new replica has not finished, each with the oldest timestamp among the records
-   * that it has sent so far.
+   * The members that are still transferring their records to our new replica. Each maps to the oldest timestamp among
+   * the records that it has sent so far.
    */
   readonly #unfinished = new Map<string, number>();
   readonly #peers: ReplicaPeers;
@@ -83,8 +83,9 @@ export class InitialSync {
   }
 
   /**
-   * The members that we are asking although they have not announced the map. When few members have the map, even one
-   * that opened it a moment ago matters, and its announcement may still be on its way.
+   * Returns the members that we ask for the map although they have not announced it. We do so when few members are
+   * known to have the map. Then even a member that opened it a moment ago matters, and its announcement may still be on
+   * its way.
    */
   unheard(nowMs: number): string[] {
     if (this.#waiting.length === 0 || this.#peers.nearest.length >= MEMBERS) return [];

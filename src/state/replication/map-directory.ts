@@ -8,9 +8,9 @@ import { recordKey, SPACE } from '../store/record.ts';
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
 export const DIRECTORY = 'hearsay.maps';
 /**
- * The directory uses the same gossip interval as the registry, so that the first records of both maps share a packet.
- * It has almost no tombstones, so it compares them rarely. It skips routine exchanges where the ring's heartbeats
- * compare its checksum, so it costs an idle member no packets.
+ * The directory's options. Its gossip interval equals the registry's, so that the first records of both maps share a
+ * packet. It compares tombstones rarely, because it has almost none. It skips routine exchanges where the ring's
+ * heartbeats already compare its checksum, so it costs an idle member no packets.
  */
 export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
   ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),
@@ -21,11 +21,11 @@ export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 1_000_000, ownRecords:
 const KEY = bytesOf('maps');
 
 /**
- * Which member has which maps. Each member owns one record, which it writes again when it opens or closes a map:
+ * Records which member has which maps. The directory is itself a replicated map, in which each member owns one record.
+ * The member rewrites that record when it opens or closes a map. The record lists, for each open map, its id (u32) and
+ * when the member opened it (ms since 1970).
  *
- *   (id of the map u32 | when the member opened it, ms since 1970) ...
- *
- * So an announcement is sent once, repaired and expired like any other record.
+ * An announcement is therefore sent once, repaired and expired like any other record.
  */
 export class MapDirectory {
   readonly #store: MapStore;

@@ -5,7 +5,7 @@ import type { Peer } from './peers.ts';
 
 /** How long the records of an expired owner are refused, ms, in case a member that was away brings them back. */
 const REFUSED_MS = 3_600_000;
-/** The maximum number of owners in one message. The others follow after the next exchange. */
+/** The maximum number of owners that one request asks about. The remaining owners follow after the next exchange. */
 const NAMES_MAX = 1024;
 
 interface Absence {
@@ -127,9 +127,9 @@ export class OwnerExpiry {
   }
 
   /**
-   * True when an owner's records should be kept. They are always kept for a live member that has the map, because that
-   * member maintains its namespace itself. For a live member that has closed the map, they are kept only if its current
-   * process wrote them, and not an earlier process with the same name.
+   * True when an owner's records should be kept. They are always kept for a live member that has the map open, because
+   * that member maintains its namespace itself. If a live member does not have the map open, its records are kept only
+   * if its current process wrote them. Those of an earlier process with the same name expire.
    */
   #isLiving(owner: string, absence: Absence | undefined): boolean {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;

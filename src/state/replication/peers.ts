@@ -53,7 +53,7 @@ export class PeerTracker {
   readonly #known: ReadonlyMap<string, Peer>;
   /** Peers that are not live, the one that was checked longest ago first. */
   readonly #gone = new Set<string>();
-  /** Members that have written a record before their announcement of maps came, each with its start time. */
+  /** Members from which we have seen a record, but no announcement of maps yet. Each maps to its start time. */
   readonly #writers = new Map<string, number>();
   /**
    * The members that have changed, by name. A value of undefined means that the member has to be read from the table.
@@ -85,8 +85,8 @@ export class PeerTracker {
 
   /**
    * Makes a member a peer as soon as we see a record that it has written. `openedMs` is when it opened that map.
-   * Waiting for its announcement would be too slow: when a thousand members open their maps at once, gossip announces
-   * only about 200 per second, and meanwhile the rest would get no rumors from us.
+   * Waiting for its announcement would be too slow. When a thousand members open their maps at once, gossip announces
+   * only about 200 of them per second, and until then the others would get no rumors from us.
    */
   noteWriter(name: string, openedMs: number): void {
     const member = this.#source.member(name);
@@ -115,8 +115,8 @@ export class PeerTracker {
       this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
-    // No event reports that a member was removed from the table, so some of the peers in `#gone` are rechecked here.
-    // That set stays bounded, because each call checks one more peer than it can add.
+    // No event reports that a member was removed from the member table, so each call rechecks some of the peers in
+    // `#gone`. A call checks more peers than it can add to that set, so the set stays bounded.
     let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;

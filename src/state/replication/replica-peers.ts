@@ -29,7 +29,10 @@ export class ReplicaPeers {
   readonly #announced: Announced;
   /** Members that have sent a message about the map, although their last announcement does not list it. */
   readonly #shown = new Set<string>();
-  /** Members without an announcement that have refused a message, the earliest first. */
+  /**
+   * Members that have not announced their maps, and have answered that they lack this one. Each maps to the time at
+   * which that refusal expires, the earliest first.
+   */
   readonly #refusedUntil = new Map<string, number>();
   /** The near peers that need gossip, because the ring does not repair the records that they miss (Peer.isRepaired). */
   readonly #unrepaired = new Set<string>();
@@ -87,7 +90,10 @@ export class ReplicaPeers {
     return oldest;
   }
 
-  /** The live members that have only other maps. Limited to our zone, unless no member of our zone has this map. */
+  /**
+   * The live members that have maps, but not this one. If a member of our zone has this map, only members of our zone
+   * are returned.
+   */
   others(): string[] {
     const isNear = this.near.size > 0;
     return [...this.#peers.keys()].filter(

@@ -89,8 +89,8 @@ export class Replica {
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
   /**
-   * The baseline for detecting that the number of replica peers has doubled: their number at the last doubling, or the
-   * lowest number since.
+   * The baseline for detecting that the number of members that share this map has doubled. It is that number at the
+   * last doubling, or the lowest number since then.
    */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
@@ -109,8 +109,9 @@ export class Replica {
   /** The number of records that exchanges have sent. */
   #sent = 0;
   /**
-   * The slots of the records that exchanges have sent since a restore. Other members lacked these records, so they are
-   * spread to all after the next complete exchange. undefined at all other times.
+   * After a snapshot was restored: the slots of the records that exchanges have sent since. The exchange partners
+   * lacked these records, so we spread them to all members after the next complete exchange. undefined at all other
+   * times.
    */
   #lacked: Set<number> | undefined;
   /** Bytes that were sent on request since the last tick. */
@@ -261,9 +262,9 @@ export class Replica {
   }
 
   /**
-   * Defers the messages of other members until release(). This is used while a snapshot is read. If another member sent
-   * us the records of our previous process before the snapshot has restored them, we would not recognize them as ours
-   * and would delete them.
+   * Defers the messages of other members until release(). This is used while a snapshot is read. Otherwise another
+   * member could send us the records of our previous process before the snapshot has restored them. We would not
+   * recognize those records as ours, and would delete them.
    */
   hold(): void {
     this.#holds++;
@@ -530,7 +531,8 @@ export class Replica {
   }
 
   /**
-   * Compacts (folds) old parts of counters. One member does this for all, and only when all members understand folds.
+   * Replaces old parts of counters by their sum, a fold (see CounterFolds). One member does this for all, and only when
+   * all members understand folds.
    */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;

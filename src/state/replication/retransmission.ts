@@ -21,11 +21,13 @@ export class Retransmission {
   #number = 0;
   #last: Uint8Array | undefined;
   #timeoutMs = FIRST_TIMEOUT_MS;
-  /** True while our turn goes over streams, and no answer has come. */
+  /** True while we send our turn's messages over streams, and no answer has come. */
   #isStreaming = false;
   /** The number of the other side's last packet, 0 = none; undefined before its first message. */
   #heard: number | undefined;
-  /** The other side's first message, if it has no number. A copy of it is recognized by its bytes. */
+  /**
+   * The other side's first message, kept if it has no packet number, so that a duplicate is recognized by its bytes.
+   */
   #opening: Uint8Array | undefined;
 
   nextNumber(): number {
@@ -64,7 +66,7 @@ export class Retransmission {
   /** Notes a message of the other side. Returns false when it has arrived before. */
   accept(number: number, isRepeated: boolean, body: Uint8Array): boolean {
     const heard = this.#heard;
-    // The sides take turns, so any number but the next belongs to a late copy.
+    // The sides take turns, so packets cannot overtake each other. Any number but the next belongs to a late duplicate.
     if (number > 0 && number !== ((heard ?? 0) % NUMBERS) + 1) return false;
     const isFirst = heard === undefined;
     if (number === 0 && !isFirst && (isRepeated || (this.#opening && bytesEqual(this.#opening, body)))) return false;

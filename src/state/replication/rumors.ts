@@ -3,14 +3,14 @@ import type { Refused, StateEntry } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import type { RecordTable } from '../store/record-table.ts';
 
-/** Maximum number of new records that wait to be sent. Anti-entropy finds the others. */
+/** Maximum number of new records that wait to be sent. Further records are left to anti-entropy. */
 const HOT_MAX = 2048;
 /**
  * A record that takes more than this share of a packet is only announced, by its name. Members that do not have it
  * request it, and get it over a stream.
  */
 const LARGE_SHARE = 0.6;
-/** Approximate bytes of an announcement: writer, sequence, key. */
+/** Approximate bytes of a record's name (writer, sequence, key), which is sent in place of a large record. */
 const NAME_BYTES = 16;
 const NAMES_MAX = 1024;
 
@@ -29,9 +29,9 @@ export interface RecordName {
 }
 
 /**
- * Rumor mongering (Demers et al. 1987, §1.4, but with SWIM's limit of λ log n instead of a random end). New
- * records are sent to some other members in the next ticks, those that were sent least often first.
- * Anti-entropy finds what gets lost.
+ * Rumor mongering (Demers et al. 1987, §1.4). In the next ticks, each new record is sent to some other members. The
+ * records that have been sent least often go first. Unlike in the paper, a record is not retired at random, but after λ
+ * log n transmissions, as in SWIM. Anti-entropy repairs what gets lost.
  */
 export class RecordRumors {
   readonly #store: MapStore;
@@ -82,8 +82,8 @@ export class RecordRumors {
 
   /**
    * Builds up to `most` packets for each of `peers`. Records with the most remaining transmissions are packed first.
-   * Each packet is built once and sent to several peers: the remaining transmissions of its first record determine how
-   * many. `send` must copy the packet.
+   * Each packet is built once and sent to several peers; their number depends on the remaining transmissions of the
+   * packet's first record. `send` must copy the packet.
    */
   pack(
     capacity: number,

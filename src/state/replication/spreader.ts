@@ -14,7 +14,7 @@ const PACKETS_MAX = 16;
  * slice leaders, each of which forwards them to its group of members (protocol/fast/slice-leaders.ts).
  */
 const DIRECT_MAX = 32;
-/** A pseudo receiver: our own engine, which sends to the slice leaders. */
+/** A list with the pseudo receiver '', which stands for our own engine. The engine forwards to the slice leaders. */
 const SLICES = [''];
 /**
  * A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. In a small cluster that
@@ -23,9 +23,9 @@ const SLICES = [''];
 const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
- * When more than BURST_RECORDS are queued, the records of other members are forwarded only BURST_TIMES times. Each
- * record then misses about e^-3, or 5 %, of the members. An exchange repairs that within 1.5 s, and for so many records
- * it is cheaper than further gossip.
+ * When more than BURST_RECORDS records are queued, we forward each record of another member only BURST_TIMES times.
+ * Such a record then misses about e^-3, or 5 %, of the members. An exchange repairs that within 1.5 s, and for so many
+ * records it is cheaper than further gossip.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
@@ -60,12 +60,12 @@ interface SpreaderPort {
 }
 
 /**
- * Sends the new records of a map. Where the ring's heartbeats compare the map's checksum, a missed record is detected
- * and repaired, so the origin of a record sends it to each member only once (protocol §25). Elsewhere every member
- * gossips the record. A packet is encoded once for all its receivers.
+ * Sends the new records of a map to other members. Where the ring's heartbeats compare the map's checksum, a missed
+ * record is detected and repaired. There the record's origin sends it to each member only once (protocol §25).
+ * Otherwise every member gossips the record. A packet is encoded once for all its receivers.
  */
 export class Spreader {
-  /** The message whose records the store is applying. The caller sets it for that time. */
+  /** The message whose records the store is currently applying. The caller sets this field while it applies them. */
   arrival: Arrival | undefined;
   readonly #store: MapStore;
   readonly #peers: ReplicaPeers;
@@ -95,8 +95,8 @@ export class Spreader {
     this.#options = options;
     this.#prng = prng;
     this.#port = port;
-    // Delay the first send, because members drop the messages of a member that has only just joined. The jitter keeps
-    // nodes that start together from sending together.
+    // Delay the first send, because the other members drop messages from a member that has only just joined and that
+    // they do not know yet. The jitter keeps nodes that start together from sending together.
     this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
     this.#gossipMs = this.#onceMs;
     this.#once = new RecordRumors(store);
@@ -212,8 +212,8 @@ export class Spreader {
   }
 
   /**
-   * Plans a comparison with the other zones. The ring does not repair across zones. So one member of the writer's zone
-   * checks that the other zones have the record.
+   * Plans an exchange with the other zones after `writer` has written a record. The ring does not repair across zones,
+   * so one member of the writer's zone (the first by name) checks that the other zones have the record.
    */
   #planComparison(writer: string): void {
     const { near, remoteZones } = this.#peers;

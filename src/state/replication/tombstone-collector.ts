@@ -12,11 +12,14 @@ const NO_GROUP = new Uint8Array(0);
 const GRACE_INTERVALS = 40;
 /**
  * Collection waits for a failed member only while the number of tombstones is at most this share of the limit
- * `records`. While we wait, we publish no sum, so no member collects. Releases up to 0.3.0 count tombstones against
- * that limit, so a longer wait could fill their maps.
+ * `records`. (We wait by not publishing our checksum, which stops all members from collecting.) Releases up to 0.3.0
+ * count tombstones against that limit, so a longer wait could fill their maps.
  */
 const AWAITED_SHARE = 0.1;
-/** How long the dormant tombstone of an expired value is kept, in intervals, unless `retentionMs` is less. */
+/**
+ * How long the dormant tombstone of an expired value is kept, as a multiple of `intervalMs`. It is never kept longer
+ * than `retentionMs`.
+ */
 const EXPIRED_INTERVALS = 120;
 
 export interface CertificateOptions {
@@ -101,7 +104,7 @@ export class TombstoneCollector {
     const graceMs = GRACE_INTERVALS * intervalMs;
     if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
     for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
-    // Publish nothing. Without our sum, no other member collects its tombstones either.
+    // Wait for the failed members by publishing nothing. Without our sum, no other member collects either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
@@ -109,8 +112,8 @@ export class TombstoneCollector {
     this.#publish({ untilMs, sum });
     if (sum.count === 0) return;
     const missing: string[] = [];
-    // Calculate our sum for the time that each member has published, because clocks may disagree about the present
-    // interval.
+    // Each member has published its sum up to some time. Calculate ours up to that same time, because the members'
+    // clocks may disagree about which interval is the current one.
     const sums = new Map([[untilMs, sum]]);
     let commonMs = untilMs;
     for (const name of live) {

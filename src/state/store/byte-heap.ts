@@ -9,9 +9,9 @@ const FINE_BYTES = 256;
 const SHARED_MAX = 1 << 16;
 
 /**
- * The byte strings of a store, in pages, so that a million small strings do not need a million objects. Freed
- * blocks are reused by size class, so a block is at most a quarter larger than necessary. Pages are never
- * freed.
+ * Stores the byte strings of a map store in large pages, so that a million small strings do not need a million objects.
+ * Block sizes are rounded up to a size class, by at most a quarter, and a freed block is reused within its class. Pages
+ * are never freed.
  */
 export class ByteHeap {
   readonly #pages: (Uint8Array | undefined)[] = [];

@@ -3,16 +3,21 @@ import { checkCapacity, exceededLimit, type MapLimits, type MapSize } from './li
 import { type RecordKey, SPACE } from './record.ts';
 
 /**
- * A replica accepts this many times the limits from other members. Each member checks its writes only against its own
- * replica, so concurrent writes can together exceed the limits. Refusing them here would lose writes that have already
- * succeeded for their programs.
+ * For records from other members, a replica multiplies its limits by this factor. Each member checks its writes only
+ * against its own replica, so concurrent writes can together exceed the limits. Refusing them here would lose writes
+ * that have already succeeded for their programs.
  */
 export const REPLICA_SHARE = 2;
 /** Overwrites may grow a full map up to this multiple of `totalBytes`. This leaves room for concurrent overwrites. */
 const OVERWRITE_SHARE = 1.5;
-/** Tombstones have a separate budget: as many as `records`, and this share of `totalBytes`. */
+/**
+ * Tombstones have a separate budget. It allows as many tombstones as the limit `records`, and this share of the limit
+ * `totalBytes`.
+ */
 const TOMBSTONE_BYTES_SHARE = 0.25;
-/** The minimum budget for tombstones, so that a small map keeps them until all members have them. */
+/**
+ * The minimum budget for tombstones. It lets even a map with small limits keep a tombstone until all members have it.
+ */
 const TOMBSTONES_MIN = 10_000;
 const TOMBSTONE_BYTES_MIN = 4 << 20;
 /**
@@ -94,7 +99,7 @@ export class Capacity {
       checkCapacity(this.#limits, { records: 0, ownRecords: 0, totalBytes });
   }
 
-  /** The limit that keeps another member's new value out; undefined when there is room. */
+  /** The name of the limit that a new value from another member would exceed; undefined when there is room for it. */
   refusalOf(key: RecordKey, bytes: number): keyof MapSize | undefined {
     if (key.space === SPACE.horizon) return this.#horizons < HORIZONS_MAX ? undefined : 'records';
     return exceededLimit(this.#limits, this.#sizeWith(key, bytes), REPLICA_SHARE);

@@ -18,7 +18,7 @@ export class HybridClock implements Stamp {
   timeMs = 0;
   counter = 0;
 
-  /** Advances the clock. It is then the stamp of a write that happens now. */
+  /** Advances the clock. Afterwards its fields are the stamp for a write that happens now. */
   tick(wallMs: number): void {
     if (wallMs > this.timeMs) {
       this.timeMs = wallMs;

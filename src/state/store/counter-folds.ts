@@ -32,8 +32,8 @@ interface Fold extends Sums {
 /**
  * Bounds the number of records of counters. Each process adds to its own record, called a part. Parts that have not
  * been written for the retention time are replaced by one record with their sum, called a fold. A fold includes all
- * parts up to a certain time, so a later fold includes any earlier one. Any member may therefore make a fold, even
- * during a partition, and all members still drop the same parts.
+ * parts up to a certain time, so a later fold includes everything in an earlier one. Any member may therefore make a
+ * fold, even during a partition: the latest fold wins everywhere, and all members end up dropping the same parts.
  */
 export class CounterFolds {
   readonly #store: OwnRecords;
@@ -49,7 +49,10 @@ export class CounterFolds {
     this.keptMs = Math.max(KEPT_MS_MIN, retentionMs);
   }
 
-  /** The key for our next addition. We switch to a new part long before any member may fold the old one. */
+  /**
+   * Returns the key of the part to which we add next. We switch to a new part long before any member may fold the old
+   * one.
+   */
   ownKey(name: Uint8Array): Uint8Array {
     const store = this.#store;
     const { writer, sequence } = store.nextWrite(SPACE.counter);
@@ -82,8 +85,8 @@ export class CounterFolds {
   }
 
   /**
-   * Folds the counters that have enough retired parts. `knownMs` is the time up to which we have all writes. `mayFold`
-   * is called only when there is something to fold.
+   * Folds each counter that has enough parts older than the retention time. `knownMs` is the time up to which we have
+   * all writes. `mayFold` is called only when there is something to fold.
    */
   fold(knownMs: number, mayFold: () => boolean): void {
     const store = this.#store;

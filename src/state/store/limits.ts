@@ -4,8 +4,9 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
 import { VALUE_HEAD_BYTES } from './record.ts';
 
 /**
- * Limits of a map. They count values: tombstones have a separate budget. A replica accepts twice as much from other
- * members, because their concurrent writes add up. Use the same limits on all nodes.
+ * Limits of a map. Only values count towards them; tombstones have a separate budget. A node checks its own writes
+ * against the limits, but accepts up to twice as much from other members, because concurrent writes add up. Use the
+ * same limits on all nodes.
  */
 export interface MapLimits {
   /**
@@ -19,7 +20,7 @@ export interface MapLimits {
   readonly records: number;
   /** Number of values that one node may own. Default 1,000,000. */
   readonly ownRecords: number;
-  /** Bytes of all keys and values. Overwriting may exceed it by half. Default 256 MiB. */
+  /** Total bytes of all keys and values. Overwriting existing keys may exceed this limit by 50 %. Default 256 MiB. */
   readonly totalBytes: number;
 }
 
@@ -82,7 +83,10 @@ export function checkValue({ valueBytes }: MapLimits, length: number): void {
 
 export type MapSize = Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>;
 
-/** The first limit that this size exceeds. The limits that several writers share are first multiplied by `share`. */
+/**
+ * The name of the first limit that this size exceeds. `records` and `totalBytes`, which all writers share, are first
+ * multiplied by `share`.
+ */
 export function exceededLimit(limits: MapLimits, size: MapSize, share = 1): keyof MapSize | undefined {
   if (size.ownRecords > limits.ownRecords) return 'ownRecords';
   if (size.records > share * limits.records) return 'records';

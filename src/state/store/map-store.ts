@@ -43,7 +43,10 @@ const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
 const NO_PAYLOAD = new Uint8Array(0);
 /** The value that is written for a dormant tombstone that becomes active again. */
 const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD });
-/** The size limit for horizons (tombstone-collector.ts) and counter records, bytes. It replaces `valueBytes`. */
+/**
+ * The size limit, in bytes, that applies instead of `valueBytes` to counter records and to horizons (the tombstone
+ * checksums of tombstone-collector.ts).
+ */
 const BOOKKEEPING_BYTES = 64;
 
 /**
@@ -136,8 +139,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a value of the program. Throws ERR_MAP_LIMIT and then changes nothing. `replaced` are the keys of the values
-   * that it takes the place of, in a set or register; they are deleted.
+   * Writes a value of the program. Throws ERR_MAP_LIMIT and then changes nothing. In a set or register, `replaced`
+   * lists the keys of the records that the new value supersedes; those records are deleted.
    */
   write(key: Uint8Array, payload: Uint8Array, expiresMs = 0, replaced: readonly Uint8Array[] = []): void {
     checkValue(this.#options.limits, payload.length);
@@ -162,8 +165,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a record again as ours, with `stamp` or else the clock's next stamp. A given `stamp` also shifts the
-   * record's expiry time.
+   * Writes a record again under our writer name. It gets `stamp`, or else the clock's next stamp. With `stamp`, the
+   * record's expiry time moves by as much as its timestamp does.
    */
   rewrite(slot: number, stamp?: Stamp): void {
     const { key, kind, timeMs, value } = copyEntry(this.read(slot));
@@ -306,9 +309,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Handles a newer version, from another member, of a record that only this node may write. That version comes from a
-   * previous process of this node, or it is forged. So this node writes its own version again, or a deletion when it
-   * has none. Returns false when there is nothing to defend.
+   * Handles another member's newer version of a record that only this node may write. That version comes from a
+   * previous process of this node, or it is forged. To override it, this node writes its own version again, or a
+   * deletion when it has none. Returns false when there is nothing to defend.
    */
   #defend(entry: StateEntry, slot: number): boolean {
     const value = slot < 0 ? undefined : this.valueAt(slot);
@@ -460,7 +463,8 @@ export class MapStore implements ReconcileStore {
       this.#drop(slot);
       this.#reportChange(parsed, 'expire', -1, previous, writer, false);
     }
-    // Nothing of this owner is left, so forget its writers. When the owner comes back, all its records are new.
+    // No record of this owner is left, so forget its writers and their coverage. If the owner comes back, we then
+    // accept all its records as new.
     for (const writer of this.#ownerWriters()) if (nodeOf(writer) === node) this.table.log.forget(writer);
   }
 
@@ -494,9 +498,9 @@ export class MapStore implements ReconcileStore {
 
   /**
    * Reactivates a dormant tombstone when an old version of its key arrives (Demers et al. 1987, §2.3). We write the
-   * tombstone again under our own writer name, with the stamp of the deletion plus one step of the hybrid clock. Equal
-   * stamps are ordered by writer name, so with an unchanged stamp our tombstone could lose against a value that the
-   * original tombstone had beaten. The deleted value would then come back.
+   * tombstone again under our own writer name. Its new stamp is the smallest one after the original stamp. The original
+   * stamp itself would not do, because equal stamps are ordered by writer name. Under our name, the tombstone could
+   * then lose against a value that it had beaten before, and the deleted value would come back.
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;

@@ -24,16 +24,16 @@ export function hasEnded({ kind, value }: StateEntry, wallMs: number): boolean {
 }
 
 /**
- * True for a record that only a wrong clock can have made: it was written, or its value ended, after `limitMs` (which
- * lies in the future).
+ * True for a record that only a wrong clock can have made. `limitMs` is the latest acceptable time, a little in the
+ * future. Either the record's stamp is after it, or the record is a tombstone with an expiry time after it.
  */
 export function isAhead({ timeMs, kind, value }: StateEntry, limitMs: number): boolean {
   return timeMs > limitMs || (kind === KIND.tombstone && expiryOf(value) > limitMs);
 }
 
 /**
- * True when a new record replaces the stored one. A stored record from the future (this machine's clock was
- * ahead) is replaced by any record that is not.
+ * True when a new record replaces the stored one. A stored record may be stamped after `limitMs`, because this
+ * machine's clock was ahead. Any record with an acceptable stamp replaces such a record.
  */
 export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): boolean {
   const isHeldAhead = isAhead(held, limitMs);

@@ -8,9 +8,10 @@ const PLACES = 1 << PLACE_BITS;
 /**
  * Remembers the deletion times of keys whose tombstones have been collected. We tell a member that its record was
  * deleted only if this table confirms a deletion. Coverage alone (the writes that we have seen, reconcile/port.ts) is
- * not enough: a malicious member could report false coverage, and so make us have other members' records deleted. To
- * keep the table small, all keys in one hash bucket share one time. That is precise enough, because the table matters
- * only for writes that this node covers.
+ * not enough: by reporting false coverage to us, a malicious member could make us tell others to delete live records.
+ *
+ * To keep the table small, all keys in one hash bucket share one time. That is precise enough, because the table is
+ * only a second check, for writes that this node covers.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);

@@ -38,8 +38,9 @@ class Page {
 }
 
 /**
- * Records by slot, with everything that strategies need: the two indexes and the list of recent changes.
- * Fields and bytes lie in pages of typed arrays. It keeps one record per key, but does not decide which one.
+ * Stores records by slot, together with what the reconciliation strategies need: the hash index, the writer log and the
+ * list of recent changes. Fields and bytes lie in pages of typed arrays. The table keeps one record per key. The caller
+ * decides which version that is.
  */
 export class RecordTable {
   readonly hash: StateHash;
@@ -149,9 +150,8 @@ export class RecordTable {
   }
 
   /**
-   * Stores a record and returns its slot. It replaces the record in `slot`; -1 = the key is new. Bytes are
-   * copied, and they must not be views of this table. Do not change the bytes of a key between find() and
-   * put().
+   * Stores a record and returns its slot. The record replaces the one in `slot`; pass -1 for a new key. The entry's
+   * bytes are copied, and must not be views of this table. Do not change the bytes of a key between find() and put().
    */
   put(entry: StateEntry, slot = -1): number {
     this.hash.ofRecord(entry);

@@ -142,9 +142,9 @@ export function parseElement(rest: Uint8Array): { readonly element: Uint8Array; 
 }
 
 /**
- * True when this writer may write this record. An owner may write its namespace and its horizon, a writer its
- * part of a counter, and the writer of a tag the record with this tag. Everybody may delete a record with a
- * tag.
+ * True when this writer may write this record. Only an owner may write its namespace and its horizon. Only a node may
+ * write its own part of a counter. A record with a tag (in a set or register) may be written only by the writer that
+ * the tag names, but everybody may delete it.
  */
 export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): boolean {
   const isOwn = writer.endsWith('!');

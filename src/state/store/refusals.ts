@@ -11,8 +11,8 @@ const REFUSAL_MS = 600_000;
 
 /**
  * Remembers the lowest refused sequence of each writer, and keeps our coverage (reconcile/port.ts) below it. A record
- * is refused when it exceeds a limit or its writer's clock is too far ahead, and we may accept it later. If we covered
- * it without storing it, we would take it for deleted when it arrives again.
+ * is refused when it exceeds a limit or its writer's clock is too far ahead, but we may accept it later. A write that
+ * we cover but do not store counts as deleted. So if we covered a refused record, we could never accept it.
  */
 export class Refusals {
   readonly #bySequence = new BoundedMap<string, { readonly sequence: number; readonly atMs: number }>(REFUSALS_MAX);

@@ -7,23 +7,25 @@ import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } fr
 import { KIND } from './record-table.ts';
 
 /**
- * How long we wait for a record's writer to restamp it before we do, ms. We may hold an outdated version of the record,
- * and restamping that would overwrite the latest one. The wait gives the latest version time to reach us.
+ * How long we wait for a record's writer to correct its timestamp before we do so ourselves, ms. We may hold an
+ * outdated version of the record, and giving that version a new timestamp would overwrite the latest one. The wait
+ * gives the latest version time to reach us.
  */
 const WRITER_FIRST_MS = 10_000;
 
 /**
  * Keeps a node's writes from being lost when its time jumps. A record with a wrong timestamp would be refused by other
- * members, or would lose against older writes. So such records are written again, with the corrected time of the
- * original write.
+ * members, or would lose against older writes. So such a record is restamped: it is written again, with the time that
+ * the original write should have had.
  *
- * The clock reports jumps whenever it is read. They are only noted then, and handled by repair().
+ * A jump can be reported during any read of the clock. It is only noted at that point, and repair() handles it later.
  */
 export class Restamper {
   readonly #store: OwnRecords;
   readonly #writers: OwnWriters;
   /**
-   * The last sequence of each of our writers before the time came into doubt; undefined while the time is not in doubt.
+   * For each of our writer names, the last sequence that it had used when our time came into doubt. undefined while the
+   * time is not in doubt.
    */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
   /**
@@ -120,7 +122,7 @@ export class Restamper {
     return true;
   }
 
-  /** Applies the deferred entries for which the writer has not restamped the held record in time. */
+  /** Applies each deferred entry whose wait is over, unless the stored record's writer has restamped it meanwhile. */
   tick(nowMs: number): void {
     for (const [slot, { entry, dueMs }] of this.#deferred) {
       if (nowMs < dueMs) return;

@@ -41,7 +41,10 @@ export class SlotSets {
   readonly #groups = new SlotsBy<string>();
   /** The slots of the values (not tombstones) of each register and of each set element, by versionsId(). */
   readonly #versions = new SlotsBy<string>();
-  /** Tombstones and expired values, with the time of their end, in the order in which they have ended here. */
+  /**
+   * The slots of tombstones and expired values, each with the time of its deletion or expiry. They are in the order in
+   * which this store has noted them.
+   */
   readonly #ended = new Map<number, number>();
   readonly #endings = new SlotsBy<number>();
   #sweptSecond = 0;
@@ -86,8 +89,8 @@ export class SlotSets {
   }
 
   /**
-   * Slots of values that have expired since the last call. When the time has gone back, it returns the slots of the
-   * records whose end now lies in the future. It checks only once a second.
+   * Returns the slots of the values that have expired since the last call. If the clock has gone back, it also returns
+   * the slots of records whose deletion or expiry now lies in the future. It checks at most once a second.
    */
   due(wallMs: number): number[] {
     const [second, before] = [Math.floor(wallMs / SECOND_MS), this.#sweptSecond];

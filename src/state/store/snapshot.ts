@@ -45,7 +45,7 @@ export interface RestoredSnapshot {
 /**
  * Makes the pieces of a snapshot. The coverage (which writes the store has seen, reconcile/port.ts) is written first,
  * and the records afterwards. So even if the map changes meanwhile, the file contains every record that it claims to
- * cover, or a newer one. With `keys` it has only the records of these keys, and claims nothing else.
+ * cover, or a newer one. With `keys`, the snapshot has only the records of these keys, and no coverage.
  */
 export function* snapshotChunks(
   store: MapStore,
@@ -74,8 +74,9 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // Write the deletion history after the records. A tombstone that is collected while the snapshot is written may be
-  // missing from both the dormant tombstones and the records, and then only the history has its deletion.
+  // Write the deletion history after the records. A tombstone may be collected while the snapshot is being written. It
+  // can then be missing from both the records and the dormant tombstones, and only a history that is written last
+  // contains its deletion.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
   // Early readers of this format do not know this frame, so it is omitted when it is empty.
@@ -84,8 +85,8 @@ export function* snapshotChunks(
 }
 
 /**
- * Restores a snapshot completely or not at all. Throws ERR_SNAPSHOT_INVALID and ERR_MAP_LIMIT. `latestMs` is
- * the latest stamp in it: the snapshot was taken then, or later.
+ * Restores a snapshot completely or not at all. Throws ERR_SNAPSHOT_INVALID and ERR_MAP_LIMIT. In the result,
+ * `latestMs` is the latest stamp in the snapshot, so the snapshot was taken at that time or later.
  */
 export function restoreSnapshot(
   store: MapStore,

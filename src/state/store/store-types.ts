@@ -27,7 +27,7 @@ export interface StoreConflict {
   readonly isOurs: boolean;
 }
 
-/** A tombstone that everybody has seen and that is still kept. */
+/** A dormant tombstone: one that all live members have seen and collected, but of which this node keeps a copy. */
 export interface Dormant extends Stamp {
   /** The tombstone's writer, which breaks the tie when a value has the same stamp. */
   readonly writer: string;
@@ -53,13 +53,16 @@ export interface StoreOptions {
    * folded.
    */
   readonly retentionMs?: number;
-  /** Called in the middle of an operation, like `conflicted`, so it must not use the store for writing. */
+  /**
+   * Called for each change. Like `conflicted`, it runs in the middle of an operation, so it must not write to the
+   * store.
+   */
   readonly changed?: (change: StoreChange) => void;
   /** Called when a write or deletion of the program is complete. */
   readonly written?: () => void;
   /** Called when a value of another member was refused because of this limit. */
   readonly full?: (limit: keyof MapSize | 'valueBytes') => void;
-  /** True when somebody listens for changes. Otherwise nothing is copied. */
+  /** Returns true when somebody listens for changes. While it is false, the store copies no data for change reports. */
   readonly isWatched?: () => boolean;
   readonly conflicted?: (conflict: StoreConflict) => void;
   /** Called when a record was refused because its writer's clock is too far ahead. */

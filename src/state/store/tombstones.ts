@@ -19,7 +19,7 @@ interface TombstoneStore {
 }
 
 /**
- * The tombstones of a map, and what remains of them once they are collected. An expired value counts as one.
+ * The tombstones of a map, and what remains of them once they are collected. An expired value counts as a tombstone.
  * TombstoneCollector decides when they are collected.
  */
 export class Tombstones {
@@ -93,7 +93,10 @@ export class Tombstones {
     table.log.collect(writer, sequence);
   }
 
-  /** True when we have seen this write, and the deletion of its key. Call it after table.find() of the key. */
+  /**
+   * True when we have seen both this write and a deletion of its key. Call table.find() for the key first, because this
+   * method reads the hash position that find() leaves behind.
+   */
   isObsolete({ writer, sequence, timeMs }: StateEntry): boolean {
     const { table } = this.#store;
     return this.purged.has(table.hash.position, timeMs) && table.log.isCovered(writer, sequence);

@@ -39,8 +39,8 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     const zone = this.#zoneOf(name);
     const isKnown = simulation.nodes.has(name);
     const node = isKnown ? simulation.restart(name) : simulation.addNode(name, { seeds, ...(zone && { zone }) });
-    // The default logger prints warnings to standard error. Use a copy of the silent one, because they are expected
-    // here.
+    // With the default logger, which is `silentLogger` itself, warnings go to standard error. A copy of it is not
+    // recognized as the default, and so suppresses the warnings, which are expected here.
     node.logger = { ...silentLogger };
     const cluster = simulation.cluster(name);
     // Join explicitly, because a restarted node knows only the seeds of its first start, which may be gone.
