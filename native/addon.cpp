@@ -1,9 +1,11 @@
-// The only source file of the addon that is compiled. CMakeLists.txt, binding.gyp and scripts/prebuilds.mjs
-// compile it with the options in native/flags.txt.
+// The only source file of the addon that is compiled. CMakeLists.txt, binding.gyp and scripts/prebuilds.mjs compile it
+// with the options in native/flags.txt.
 //
-// Worker threads load the addon many times. Each load gets its own Addon object and AddonData, and nothing is static.
-// Each method checks its receiver's class (LiveHandles in binding/addon_data.hpp), so a method on a foreign object
-// throws instead of crashing. A handle keeps its arena alive.
+// Each worker thread loads the addon again. Each load gets its own Addon object and AddonData, and nothing is static.
+//
+// A handle is an instance of an exported class. Each method checks that `this` is a handle of its own class
+// (LiveHandles in binding/addon_data.hpp), so calling it on a foreign object throws instead of crashing. A handle keeps
+// alive its arena, the memory on which its kernel works.
 
 #ifndef NAPI_VERSION
 #define NAPI_VERSION 9

@@ -142,9 +142,9 @@ class Arena {
   Napi::ObjectReference reference_;
 };
 
-/// Base of every exported class. Methods made with `method<>` check their receiver first. Without this check
-/// `Interner.prototype.intern.call(table)` would read one class as another, because napi_unwrap returns any
-/// pointer that an object wraps.
+/// Base of every exported class. Methods made with `method<>` first check that `this` is an object of their class. The
+/// check is needed because napi_unwrap returns any pointer that an object wraps. Without it,
+/// `Interner.prototype.intern.call(table)` would treat a member table as an Interner.
 template <typename Derived>
 class Handle : public Napi::ObjectWrap<Derived> {
  public:

@@ -33,8 +33,8 @@ class PacketCodec : public KernelHandle<PacketCodec, kernels::PacketCodec> {
     return number(info, kernel_.index_state(from, nodes));
   }
 
-  /// (source: Uint8Array, count: u32, bytesMax: u32) -> two values packed into one number: (number of skipped structs)
-  /// * 2^32 + (their total length in bytes).
+  /// (source: Uint8Array, count: u32, bytesMax: u32) -> number. The result packs two values as
+  /// `skipped * 2^32 + bytes`, where `skipped` is the number of skipped structs and `bytes` is their total length.
   Napi::Value skip_structs(const Napi::CallbackInfo& info) {
     Args args(info);
     const auto source = args.bytes(0, "source");

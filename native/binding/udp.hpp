@@ -288,9 +288,11 @@ class UdpSocket : public Handle<UdpSocket> {
       auto* state = static_cast<State*>(uv_handle_get_data(reinterpret_cast<uv_handle_t*>(poll)));
       if (state->closing) return;
       if (status >= 0) {
-        // Try to handle the next datagram without JavaScript. A received heartbeat postpones the deadline for the next
-        // one, so tend() below must set the timer again. One datagram per event is enough: if more are waiting, the
-        // event loop reports the socket as readable again.
+        // Try to handle the next datagram without JavaScript. One datagram per event is enough: if more are waiting,
+        // the event loop reports the socket as readable again.
+        //
+        // If the datagram was handled here, tend() below sets the heartbeat timer again, because a received heartbeat
+        // postpones the deadline for the next one.
         const io::Outcome outcome =
             ready == UV_READABLE ? state->heartbeats.take_next(state->owner->fast_path_.get()) : io::Outcome::passed_on;
         if (outcome == io::Outcome::passed_on) {

@@ -33,8 +33,8 @@ class Heartbeats {
     using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
-    // The rows of the heartbeat table for which a datagram of this batch was left to JavaScript. Later datagrams of
-    // these rows skip the fast path, so that they do not overtake the earlier one.
+    // `waiting` lists the members (as rows of the heartbeat table) that have a datagram in this batch which JavaScript
+    // must handle. Later datagrams for these members skip the fast path, so that they do not overtake that datagram.
     uint32_t waiting[kUdpBatch];
     uint32_t* waiting_end = waiting;
     for (int i = 0; i < count; i++) {

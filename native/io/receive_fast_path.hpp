@@ -1,8 +1,11 @@
-// Handles ("finishes") the most common datagrams without JavaScript. It decrypts a datagram and then does one of three
-// things: it accepts a heartbeat whose digest has changed, answers a plain ping (see is_plain_ping()), or lets the
-// member table merge updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Every other datagram is
-// passed on to Inbox, together with its plaintext if it was decrypted here. Only Inbox rejects and counts invalid
-// datagrams. No Node-API. Linux only.
+// Handles ("finishes") the most common datagrams without JavaScript. No Node-API. Linux only.
+//
+// It decrypts a datagram and then does one of three things: it accepts a heartbeat whose digest has changed, answers a
+// plain ping (see is_plain_ping()), or lets the member table merge updates. For sockets without this fast path, Inbox
+// in src/protocol/inbox.ts does that work.
+//
+// Every other datagram is passed on to Inbox, together with its plaintext if it was decrypted here. Only Inbox rejects
+// and counts invalid datagrams.
 #pragma once
 
 #include <algorithm>
@@ -137,8 +140,8 @@ class ReceiveFastPath {
     return plain;
   }
 
-  /// Appends `seq_no` to the pre-encoded ack in `start`, and seals the result as a datagram. Returns an empty span when
-  /// the ping cannot be answered here.
+  /// Builds the ack for a ping. `start` is an ack that was encoded in advance, up to its sequence number. This appends
+  /// `seq_no`, then frames and encrypts the result. Returns an empty span when the ping cannot be answered here.
   std::span<const uint8_t> sealed_ack(std::span<const uint8_t> start, uint32_t seq_no) {
     if (start.empty() || nonces_.size() != kNonceStateBytes) return {};
     ack_ = header_;

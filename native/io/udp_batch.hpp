@@ -342,9 +342,9 @@ class UdpSocket {
 
   void set_option(int level, int name, int value) { ::setsockopt(fd_, level, name, &value, sizeof value); }
 
-  /// Sets the size of a socket buffer with the socket option `name`. A socket for many nodes needs more than that
-  /// option allows. So for such a size this first tries the option `force`, which ignores the system's limit but works
-  /// only in a privileged process.
+  /// Sets the size of a socket buffer. `name` is the ordinary socket option for this, which the system caps. `force` is
+  /// its variant without the cap, which works only in a privileged process. A socket that serves many nodes (bytes >
+  /// kNodeBufferBytes) needs more than the cap allows, so for such a socket `force` is tried first.
   void grow_buffer(int name, int force, int bytes) {
     if (bytes > kNodeBufferBytes && ::setsockopt(fd_, SOL_SOCKET, force, &bytes, sizeof bytes) == 0) return;
     for (; bytes >= 65536; bytes /= 2) {

@@ -60,9 +60,10 @@ class BroadcastLane {
       const uint32_t index = list[position];
       if (is_in(index, QueueEntry::kFresh) && (last == kNone || is_before(last, index))) last = index;
     }
-    // Shorten the sorted part so that it ends with its last queued entry, or before that entry if it is the one being
-    // removed. This loses no other entry, because all later positions are stale: their entries were either freed, or
-    // reused for new messages that are listed again in the unsorted part.
+    // The list has a sorted part, followed by an unsorted part. Shorten the sorted part to `end`, or to `end - 1` if
+    // its last queued entry is the one being removed. Cutting at `end` loses no entry, because the positions of the
+    // sorted part from `end` on are stale. Their entries were either freed, or reused for new messages that are listed
+    // again in the unsorted part.
     set_sorted(end > 0 && last == list[end - 1] ? end - 1 : end);
     remove();
     return last < view_.capacity ? last : 0;
@@ -125,8 +126,9 @@ class BroadcastLane {
       const QueueEntry entry = view_.entry(index);
       const uint32_t length = entry.length();
       if (length > free) {
-        // Skip to the first entry of this tier that is short enough, or else to the next tier. Among entries of equal
-        // length, higher ids sort first. So searching for an id of infinity finds the first entry of a length.
+        // This message is too long. Skip to the first entry with the same transmit count that is short enough, or else
+        // to the first entry with a higher count. The search uses an id of infinity because, among entries of equal
+        // length, higher ids sort first.
         position = lower_bound(position + 1, length_of_lane, entry.transmits(), static_cast<uint32_t>(free),
                                std::numeric_limits<double>::infinity());
         continue;
@@ -146,10 +148,11 @@ class BroadcastLane {
     }
   }
 
-  /// Counts one transmission for each chosen entry, and moves the entry to its new, later position. An entry that
-  /// reaches the transmit limit leaves the lane and keeps the state "taken". The chosen entries keep their relative
-  /// order, because each of their counts rises by one. So one pass is enough, and the other entries are moved in
-  /// blocks.
+  /// Adds one to the transmit count of each entry that choose() has chosen, and moves the entry to its new, later
+  /// position. An entry that reaches `transmit_limit` leaves the lane instead, and keeps the state kTaken.
+  ///
+  /// All these counts rise by one, so the chosen entries keep their relative order. One pass over the list is therefore
+  /// enough, and it moves the entries between them in blocks.
   void count_transmissions(uint32_t transmit_limit) {
     const uint32_t taken = taken_count_;
     if (taken == 0) return;

@@ -46,9 +46,9 @@ class BroadcastQueue {
     return queued;
   }
 
-  /// Encodes and queues an update for each change in the table's change list that is marked for relaying, starting at
-  /// index `first`. If an update does not fit and `may_evict` is false, it stops and returns the index of that change.
-  /// Otherwise it returns the number of changes.
+  /// Queues gossip for the member table's list of changes, starting at index `first`. Each change that is marked for
+  /// relaying is encoded as one update. Normally returns the length of that list. If `may_evict` is false and an update
+  /// does not fit into the queue, it stops there and returns the index of that change.
   uint32_t relay(const MemberTable& members, const RecordView& records, uint32_t first, bool may_evict) {
     view_.word(layout::queue::finishedCount) = 0;
     const MemberRows& rows = members.rows();
@@ -162,9 +162,11 @@ class BroadcastQueue {
     return true;
   }
 
-  /// Evicts entries until a message of `length` bytes fits. Each victim is the last entry of the user lane or, if that
-  /// is empty, of the message's own lane. A user message never evicts membership updates: if it cannot fit beside them,
-  /// nothing is evicted and the result is false.
+  /// Evicts entries until a message of `length` bytes fits. It evicts from the end of the user lane first. Once that
+  /// lane is empty, it evicts from the end of the new message's own lane.
+  ///
+  /// So a user message never evicts membership updates. If they alone leave no room for it, nothing is evicted and the
+  /// result is false.
   bool ensure_capacity(uint32_t lane_number, uint32_t length) {
     if (lane_number == layout::lane::user) {
       if (membership_.count() >= view_.capacity) return false;

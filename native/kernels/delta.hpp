@@ -51,8 +51,9 @@ class Delta {
   uint32_t capacity() const { return capacity_; }
   uint32_t block_bytes() const { return block_bytes_; }
 
-  /// Encodes up to `count` of the listed member slots as one block, starting at list index `first`. Returns how many
-  /// slots it has processed. first + count must be at most capacity(), and `budget` at most block_bytes().
+  /// Encodes rows of `members` as one block of at most `budget` bytes. The rows are given by `count` entries of slots_,
+  /// starting at index `first`. Returns how many of these entries it has processed, which is less than `count` if the
+  /// block is full. first + count must be at most capacity(), and `budget` at most block_bytes().
   uint32_t encode(const MemberTable& members, uint32_t first, uint32_t count, uint32_t budget) {
     using namespace layout;
     state_ = State{};

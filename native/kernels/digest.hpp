@@ -58,8 +58,8 @@ class Digest {
   uint32_t range_capacity() const { return range_capacity_; }
   uint32_t name_capacity() const { return name_capacity_; }
 
-  /// Hashes each of the table's first `rows_max` rows into an item. Returns the number of items, or -1 when there are
-  /// more rows than the arena can hold.
+  /// Hashes each of the table's first `rows_max` rows into an Item. Returns how many of these rows hold an alive or
+  /// suspect member, or -1 when there are more rows than the arena can hold.
   int32_t hash_table(const MemberTable& members, uint32_t rows_max = 0xffffffffu) {
     using namespace layout;
     // Copy pointers and sizes into locals. The compiler then knows that the stores below cannot change them, and need
@@ -120,9 +120,12 @@ class Digest {
       std::memcpy(out + i * layout::kDigestCellBytes, own_ + i, layout::kDigestCellBytes);
   }
 
-  /// Compares our table with another member's sketch, which is given as `cells` cells in `source`. An item is the hash
-  /// of one row, and half of it (the name half) is the 32-bit hash of the member's name. This lists the name half of
-  /// each item that only one side has. Returns the number of such items, or -1 when the sketch cannot be decoded.
+  /// Finds the rows in which our table differs from another member's. `source` is the sketch of that member's table,
+  /// with `cells` cells. A sketch encodes one item per living member. An item has two 32-bit halves: a hash of the
+  /// member's state, and a hash of its name (the name half).
+  ///
+  /// This lists the name half of each item that only one side has. Returns the number of such items, or -1 when the
+  /// difference cannot be decoded.
   int32_t peel(uint32_t cells, const uint8_t* source) {
     fill_own(cells);
     for (uint32_t i = 0; i < cells; i++) {
@@ -141,8 +144,8 @@ class Digest {
     return found;
   }
 
-  /// Lists the rows whose name half (see peel()) is among the first `count` entries of names_, and returns their
-  /// number. `count` is at most name_capacity().
+  /// Finds rows by the 32-bit hash of their member's name. The wanted hashes are the first `count` entries of names_.
+  /// Writes the slots of the matching rows to slots_, and returns their number. `count` is at most name_capacity().
   uint32_t match(uint32_t count) {
     std::memset(lookup_, 0, (std::size_t{lookup_mask_} + 1) * sizeof(Entry));
     for (uint32_t i = 0; i < count; i++) {

@@ -195,8 +195,8 @@ class Interner {
     if (epoch != 0 && known == key) return;
     std::memcpy(words_ + interner::hashKey / 4, &key, sizeof key);
     // A cached hash counts as valid while its epoch equals the current one, so a new epoch invalidates all of them. The
-    // epoch wraps around after 2^32 key changes. By then all hashes that were cached in the first epochs have been
-    // replaced.
+    // epoch wraps around after 2^32 key changes, and old epoch numbers are then used again. That is harmless, because
+    // the hashes that were cached under those numbers have long been replaced.
     epoch = epoch == 0xffffffffu ? 1 : epoch + 1;
   }
 

@@ -15,8 +15,8 @@ class MapRecordReader {
   /// `at` is at most the size of the message, which is below 2^31.
   MapRecordReader(std::span<const uint8_t> message, uint32_t at) : message_(message), at_(at) {}
 
-  /// Reads the records, and stores the fields of each in `fields`. The size of `fields` determines the number of
-  /// records, which must be at most map_limit::records. Returns the end offset, or -REJECT.
+  /// Reads as many records as `fields` has space for, and stores the fields of each record there. That number of
+  /// records must be at most map_limit::records. Returns the offset after the last record, or a negated REJECT code.
   int32_t index(std::span<uint32_t> fields) {
     using namespace layout;
     namespace field = map_record;

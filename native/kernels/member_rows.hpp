@@ -82,8 +82,9 @@ class MemberRows {
  public:
   static constexpr uint32_t kNone = 0xffffffffu;
 
-  /// The context of the current call, which note() writes into the journal. While `is_fast_merge` is set, changes go
-  /// only to the journal, and not to the list of changes (the section OUT).
+  /// These three fields describe the call that is in progress. note() uses them when it writes a journal entry.
+  /// `is_fast_merge` is set during a merge on the fast path. Changes then go only to the journal, and not to the list
+  /// of changes (the section OUT).
   double now_ms = 0;
   bool is_fast_merge = false;
   uint32_t accuser = 0;

@@ -357,9 +357,9 @@ class MemberTable {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
         return need::none;
       }
-      // Only a member without capability flags (ext == 0) may change its address without a higher incarnation. A
-      // hearsay process must exceed its predecessor's incarnation, so that late accusations against the predecessor
-      // miss it.
+      // Only a member without capability flags (ext == 0) may change its address without a higher incarnation. When a
+      // hearsay member restarts at a new address, it must exceed the incarnation of its previous process, so that late
+      // accusations against that process do not apply to the new one.
       if (record.ext == 0) update_flags |= update_flag::address_update;
       flags |= change_flag::addressChanged;
     }
@@ -416,9 +416,9 @@ class MemberTable {
     return need::none;
   }
 
-  /// Takes new details from an alive message whose incarnation we already know. The details are newer capability flags,
-  /// or layers and a start time that an earlier, relayed message had lost. Only a change of flags is gossiped. Returns
-  /// need::none, or the need:: code that says why it failed.
+  /// Handles an alive message that has no newer incarnation but may add details. It may have newer capability flags. It
+  /// may also have the layers and start time that were lost when an earlier message was relayed. Only a change of flags
+  /// is gossiped. Returns need::none, or the need:: code that says why it failed.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);
@@ -458,8 +458,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// Creates a row for an unknown name and sets `slot`. On failure it returns the need:: code that says why, and has
-  /// changed nothing but the order of the interners' free ids.
+  /// Creates a row for an unknown name and sets `slot`. On failure it returns the need:: code that says why. A failure
+  /// leaves everything as it was, except that the interners may hand out their free ids in a different order.
   uint32_t create_row(std::span<const uint8_t> name, Interner::Found found, uint32_t& slot) {
     using namespace layout;
     if (!rows_.has_row()) return need::rows;

@@ -336,8 +336,10 @@ class RecordDecoder {
     using namespace layout;
     const uint32_t name_length = get32(target, record::nameLength);
     if (kind == message::pushPull) {
-      // A single bad node state is skipped, so that we do not lose everything else that the other side knows.
-      // A member that is not alive may have no address, because the other side may never have learned it.
+      // A bad node state is only marked as refused, and does not fail the whole push/pull. Otherwise we would lose all
+      // the other node states in it.
+      //
+      // A member that is not alive is allowed to have no address, because the sender may never have learned it.
       const uint32_t length = get32(target, record::ipLength);
       const bool may_lack = target[record::status] != status::alive;
       const bool fits = name_length != 0 && name_length <= kNameBytesMax &&

@@ -11,8 +11,8 @@
 
 namespace hearsay::kernels {
 
-/// Copies the rows in `slots` into `out`, beginning at index `start`. Returns the index after the last copy. If `out`
-/// is too small, it returns the required number of words, negated.
+/// Copies the rows in `slots` into `out`, starting at out[start]. Returns the index in `out` after the last copied row.
+/// If `out` is too small, it returns the required number of words, negated.
 inline int64_t copy_rows(const MemberTable& table, uint32_t type, std::span<const uint32_t> slots,
                          std::span<uint32_t> out, uint32_t start) {
   namespace copy = layout::row_copy;

@@ -43,8 +43,8 @@ class Fixture {
         const int32_t items = kernel_.hash_table(members_.table);
         if (is_damaged_) break;
         require(items <= static_cast<int32_t>(kRows), "more items than there is room for");
-        // A table that is too large must always be refused. The converse is checked only for an intact table, because a
-        // damaged one may claim fewer rows than it uses, and then be refused although it seems to fit.
+        // A table that is too large must always be refused. A table that fits must be accepted only if it is intact. A
+        // damaged table may claim fewer rows than it uses, and then be refused although it seems to fit.
         const bool is_too_large = members_.rows.get(table::rowTop) > kRows;
         require(items < 0 || !is_too_large, "hashed a table that is too large");
         if (members_.is_damaged) break;

@@ -12,8 +12,10 @@ import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request }
 
 /**
  * How long a handoff waits for an alarm's handler before it aborts the handler, ms. Aborting is harmless: no caller
- * waits for the result, and the alarm runs again at the next owner. The wait is short because a host must have its
- * shards back within 5 s after a store outage ends, and a hung probe of the store can already take 4 s of those.
+ * waits for the result, and the alarm runs again at the next owner.
+ *
+ * The wait is short because it adds to the recovery time after a store outage. A host must have its shards back within
+ * 5 s of the outage's end, and a hung probe of the store can already take 4 s of that time.
  */
 const ALARM_GRACE_MS = 500;
 

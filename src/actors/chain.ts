@@ -7,15 +7,16 @@ import type { Frame } from './wire.ts';
 
 const NONE: readonly Frame[] = [];
 /**
- * Holds the current run across `await`. Its first use slows down all promises of the process from then on, so
- * synchronous methods are run without it.
+ * Holds the current run across `await`. Once an AsyncLocalStorage has been used, all promises of the process are
+ * slower. So this one is not used for synchronous methods.
  */
 const storage = new AsyncLocalStorage<Run>();
 /** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
 /**
- * The runs that started outside AsyncLocalStorage because their method looked synchronous, but then returned a promise.
- * Calls that they make later cannot be attributed to them, so outputGate() makes calls wait for all of these runs.
+ * The runs whose method looked synchronous but returned a promise. They were started outside AsyncLocalStorage, so a
+ * call that they make after an `await` cannot be traced back to them. Any outgoing call might come from one of these
+ * runs, so outputGate() makes it wait until the states of all of them are confirmed.
  */
 const untracked = new Set<Run>();
 let synchronous: Run | undefined;

@@ -7,8 +7,8 @@ import type { ShardClock } from '../index.ts';
 export const LOADS_MAX = 128;
 /**
  * New loads are refused once the oldest queued load has waited for this fraction of the time limit. Without this load
- * shedding, the backlog would grow until further calls had to queue at their callers. Those calls would be sent just
- * before their timeout, and would fail with an unknown outcome.
+ * shedding, the backlog would grow until new calls had to wait on the calling members. Such a call would reach this
+ * host just before its timeout, and its caller would not learn whether it has run.
  */
 const OVERLOAD_SHARE = 0.25;
 

@@ -10,9 +10,10 @@ import type { StoredActor, StoredAlarm } from './store.ts';
  */
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * A packed shard consists of this header line, followed by a line `key as JSON, tab, version, tab, state` for each
- * actor. An alarm has a line of the same form, with its key wrapped in an array. An older release of hearsay, which has
- * no alarms, takes that line for an actor that nobody calls, and so preserves it in the next handoff.
+ * The first line of a packed shard. It is followed by one line for each actor: `key as JSON, tab, version, tab, state`.
+ *
+ * An alarm has a line of the same form, with its key wrapped in an array. A release of hearsay without alarms mistakes
+ * that line for an actor that nobody calls, and so preserves it in the next handoff.
  */
 export const HEADER = 'hearsay actors 1\n';
 /** The `version` in the line of an alarm. */
@@ -21,9 +22,14 @@ const NEWLINE = 10;
 const QUOTE = 34;
 
 /**
- * Merges two copies of a shard by keeping the actors of both. Where both have a key, the winner's actor stays and the
- * loser's is reported as lost. If the copies have a common history, an actor that only the loser has is reported as
- * lost too, because the winner may have deleted it.
+ * Merges two copies of a shard. All actors of `winner` are kept. An actor of `loser` is added only if all of these
+ * hold:
+ *
+ * - `winner` has no actor with that key.
+ * - The copies have no common history. If they have one, `winner` may have deleted the actor.
+ * - The shard stays within ACTOR_SHARD_BYTES_MAX.
+ *
+ * The other actors of `loser` are reported as lost, except those that are equal in two copies with a common history.
  */
 export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Uint8Array {
   const kept = unpack(winner);

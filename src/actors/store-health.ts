@@ -6,8 +6,9 @@ import { errorMessage } from '../util/error-message.ts';
 const FAILING_MS = 1000;
 const PROBE_PAUSE_MS = 250;
 /**
- * How long after a successful probe a host may take shards, ms. It is shorter than FAILING_MS so that no shard moves
- * when the store is down for all hosts: by the time the first host gives its shards up, no other host may take them.
+ * For this long after a successful probe of the store, a host may take over shards, ms. It is shorter than FAILING_MS,
+ * so that no shard moves when the store is down for all hosts. By the time the first host gives its shards up, the last
+ * successful probe of every other host is too old for a takeover.
  */
 const VERIFIED_MS = 500;
 
@@ -30,8 +31,9 @@ export class StoreHealth {
   }
 
   /**
-   * Returns true if the store has worked within VERIFIED_MS. Otherwise it starts a probe, and returns a promise of the
-   * result. The caller gets a promise because, if it had to poll, a success could expire before its next poll.
+   * Returns true if the store has worked within the last VERIFIED_MS. Otherwise it starts a probe, and returns a
+   * promise of the probe's result. Returning false instead would make the caller poll, and a successful probe could be
+   * older than VERIFIED_MS by the time of the next poll.
    */
   check(): boolean | Promise<boolean> {
     return this.#clock.now() - this.#workedMs < VERIFIED_MS || this.probe();

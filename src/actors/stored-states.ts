@@ -7,9 +7,9 @@ import type { StoreClient } from './store-client.ts';
 import { MOVED, Refusal } from './wire.ts';
 
 /**
- * If a shard has not committed for this long, ms, its fencing token is checked before the next method runs. Another
- * host may have taken the token unnoticed. A call can still be retried if we learn that before its method runs, but not
- * if we learn it from the refused commit.
+ * A shard trusts its fencing token for this long after the store has last confirmed it, ms. After that, the token is
+ * checked before the next method runs, because another host may have taken it unnoticed. Checking first keeps the call
+ * retryable: once the method has run and its commit was refused, the call cannot be retried.
  */
 const TRUSTED_MS = 1000;
 /**

@@ -62,9 +62,9 @@ export type ActorStub<Methods> = {
 export type IfJson<State> = [NonJsonPaths<State>] extends [never] ? unknown : never;
 
 /**
- * Like IfJson, but gives a better compiler error. For a state that is not JSON, it is an intersection of two types
- * whose one property conflicts. That reduces to `never`, and the compiler's error quotes the property's name, which is
- * the path of the offending field.
+ * Like IfJson, but gives a better compiler error. For a state that is not JSON, it intersects two types that declare
+ * the same property, one as `true` and one as `false`. The intersection reduces to `never`, and the compiler's error
+ * quotes the conflicting property. That property is named after the path of the offending field.
  */
 export type JsonCheck<State> = [NonJsonPaths<State>] extends [never]
   ? unknown

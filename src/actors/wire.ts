@@ -27,8 +27,8 @@ export interface Request {
 export const ALARM: Request = { method: 'alarm', args: [], timeoutMs: 0, chain: [] };
 
 /**
- * A failure of a call that hearsay itself reports, as opposed to an exception of the program's code. Such an exception
- * is not wrapped in a Refusal: it is thrown from the shard's `answer` callback.
+ * A failure of a call that hearsay itself reports. An exception in the program's code does not become a Refusal: the
+ * shard's `answer` callback throws it instead.
  */
 export class Refusal {
   readonly code: ErrorCode;

@@ -5,8 +5,8 @@ import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
 /**
- * Maximum number of log lines per second that have the same message and are about a member. Further lines are only
- * counted, so that a join burst of thousands does not flood the log.
+ * Limits the log lines that are about a member: at most this many per second may have the same message text. Further
+ * lines are only counted, so that a burst of thousands of joins does not flood the log.
  */
 const ALIKE_MAX = 20;
 const ALIKE_MS = 1000;

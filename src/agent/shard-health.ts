@@ -3,11 +3,9 @@ import type { Clock } from '../util/clock.ts';
 import type { LiveEventKind } from './view/messages.ts';
 import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 
-/**
- * The pause between two surveys of the shards is PAUSE_PER_MEMBER_MS for each member, but at least PAUSE_MIN_MS. It
- * grows with the cluster, because each agent queries every host.
- */
+/** The shortest pause between two surveys of the shards, ms. */
 const PAUSE_MIN_MS = 5000;
+/** In a larger cluster the pause is this long per member, ms, because each agent's survey queries every host. */
 const PAUSE_PER_MEMBER_MS = 200;
 /** The pause between two surveys while somebody watches the dashboard, ms. */
 const WATCHED_PAUSE_MS = 1500;

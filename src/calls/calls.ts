@@ -57,9 +57,13 @@ export interface LinkStats {
 }
 
 /**
- * Carries requests and replies between members, over one link per pair of caller and receiver. A request runs at most
- * once. Messages use a second link, so that their receipts come from the receiver's engine and do not wait for its
- * program. The frames that one turn of the event loop produces for a link are written together, unless they are large.
+ * Carries requests, replies and one-way messages between members. A request runs at most once.
+ *
+ * A caller has up to two links (persistent streams) to each receiver: one for requests and their replies, and one for
+ * messages. A message is acknowledged by a receipt, which the receiver's engine sends. The separate link keeps these
+ * receipts from waiting for the receiver's program.
+ *
+ * The frames that one turn of the event loop produces for a link are written together, unless they are large.
  */
 export class Calls {
   readonly #host: CallsPort;
@@ -150,7 +154,7 @@ export class Calls {
 
   /**
    * Call this when a member is dead or has left. A dead member's links are closed at once. The links to a member that
-   * has left are only retired, because its replies may still be on their way.
+   * has left are only retired: they take no new requests, but stay open for replies that may still be on their way.
    */
   onGone(member: string, hasLeft: boolean): void {
     for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
@@ -252,8 +256,9 @@ export class Calls {
   }
 
   /**
-   * Retires a link. If it is a link for requests, its queued requests move to a new link, in their order. That can
-   * succeed even if the other member's program is blocked, because its engine still accepts links.
+   * Retires a link, so that it takes nothing new. If it is a link for requests, its queued requests move to a new link,
+   * in their order. The new link can open even if the other member's program is blocked, because that member's engine
+   * accepts the links.
    */
   #replace(link: Outbound, why: string): void {
     if (link.isForRequests && link.isWaiting && this.#outboundCount < LINKS_MAX) {

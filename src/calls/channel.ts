@@ -31,9 +31,11 @@ export abstract class Channel {
   }
 
   /**
-   * Appends as many write commands as the flow-control window allows. With `wantsReceipt`, the last write asks for a
-   * receipt. `isBehind` means that our program has not consumed all received messages. The other side then gets no new
-   * flow-control credit, which slows it down.
+   * Appends to `commands` as many writes as the flow-control window allows. With `wantsReceipt`, the last write asks
+   * the other side to acknowledge it.
+   *
+   * Writes also grant the other side new flow-control credit. With `isBehind` they grant none, which slows that side
+   * down. Pass it while our program has not consumed all received messages.
    */
   protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
     const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;

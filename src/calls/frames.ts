@@ -2,15 +2,17 @@ import { concatBytes } from '../util/bytes.ts';
 import { Fifo } from '../util/fifo.ts';
 
 /**
- * Frames are the messages of a link. They are packed into records without regard to their boundaries.
+ * Frames are the messages of a link. A link transmits records, which are chunks of the stream of frames. So a record
+ * may hold several frames, and a frame may span several records. Only a frame's header is never split. A frame is:
  *
  *   kind u8 | service u8 | id u32 | length u32 | body
  *
- * A header never spans two records. Request ids count up from 1, a reply has its request's id, and a receipt confirms a
- * message. The bodies, by service:
+ * Request ids count up from 1, and a reply has its request's id. A frame of the kind `message` gets no reply, and is
+ * confirmed by a receipt instead. The bodies, by service:
  *
- *   0 messages   1 with a topic, else 0 | data
- *   1 requests   requestKind u8, as in an envelope | request  reply: outcome u8 | answer
+ *   0 messages   u8 (1 with a topic, else 0) | data
+ *   1 requests   request: requestKind u8, as in an envelope | data
+ *                reply:   outcome u8 | answer
  *   2 calls, 3 control: src/shards/messages.ts
  */
 export const FRAME = {
@@ -119,8 +121,8 @@ function headerOf({ kind, service, id }: Frame, length: number): Uint8Array {
 }
 
 /**
- * `bytes` is the part of a frame that begins at the frame offset `start`. This appends to `pieces` whatever portion of
- * it lies within the frame offsets [from, to).
+ * Appends to `pieces` the part of `bytes` that lies in the range [from, to) of a frame. `bytes` is one section of that
+ * frame, and begins at the frame's offset `start`.
  */
 function addPart(pieces: Uint8Array[], bytes: Uint8Array, start: number, from: number, to: number): void {
   const [first, end] = [Math.max(0, from - start), Math.min(bytes.length, to - start)];

@@ -69,9 +69,10 @@ export class Outbound extends Channel {
   }
 
   /**
-   * Checks that the link still works: sends an empty record, and holds requests back until its receipt arrives. A
-   * silent stream may have broken unnoticed, because TCP has backed off in a partition or a FIN was lost. A request
-   * written to such a stream could not be retried, because we could not tell whether it has run.
+   * Checks that a silent link still works: sends an empty record, and holds requests back until the other side
+   * acknowledges it. The link's TCP connection may have broken unnoticed, because TCP has backed off in a partition or
+   * a FIN was lost. A request written to such a link could not be retried, because we could not tell whether it has
+   * run.
    */
   verify(): void {
     if (!this.isOpen || this.isInDoubt) return;

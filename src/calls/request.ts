@@ -1,6 +1,7 @@
 /**
- * The service that handles a request on the other side. Append only. A probe is not sent as a frame: it only asks the
- * other side's engine for a receipt.
+ * The services that handle requests on the other side. The numbers are sent in frames, so only append to this list.
+ *
+ * `probes` is special: a probe has no frame, and only asks the other side's engine for an acknowledgement (a receipt).
  */
 export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];

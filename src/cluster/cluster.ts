@@ -265,8 +265,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Joins through more members, "host:port" each. Resolves with how many addresses answered. Rejects with
-   * ERR_JOIN_FAILED when none did, and ERR_ARGUMENT_INVALID when `seeds` is empty or no list of addresses.
+   * Joins through more members. Each seed is a "host:port". Resolves with how many addresses answered. Rejects with
+   * ERR_JOIN_FAILED when none did, and with ERR_ARGUMENT_INVALID unless `seeds` is a non-empty list of addresses.
    */
   async join(seeds: readonly string[]): Promise<number> {
     const answered = await this.#call('join', seedsArgument(seeds));
@@ -301,10 +301,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Sends a request of at most 64 KiB to members: `await cluster.ask(cluster.members(), 'version')`. Each gives one
-   * answer. 2,000 requests are sent per second; `timeoutMs` (default 5000) starts with the last one. Lost packets are
-   * retransmitted, but the other program sees each request once. A member that is or becomes dead counts as silent at
-   * once.
+   * Sends a request of at most 64 KiB to each of `members`, and collects one answer from each member. For example:
+   * `await cluster.ask(cluster.members(), 'version')`. Requests go out at 2,000 per second, and `timeoutMs` (default
+   * 5000) starts when the last one is sent. Lost packets are retransmitted, but the other program sees each request
+   * once. A member that is or becomes dead is not waited for, and counts as silent.
    */
   ask(
     members: readonly (Member | string)[],
@@ -318,8 +318,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Answers requests of ask(): `cluster.answer(async ({ from, data }) => version)`. When the handler throws, the asking
-   * member gets the error. At most 1,024 requests wait. undefined: stop answering. Each `topic` has its own handler.
+   * Sets the handler that answers ask(): `cluster.answer(async ({ from, data }) => version)`. Pass undefined to remove
+   * it. Each `topic` has its own handler. If the handler throws, the asker gets the error. At most 1,024 requests wait.
    */
   answer(handler: QuestionHandler | undefined, options: TopicOptions = {}): void {
     this.#requests.setHandler(handler, options);
@@ -367,10 +367,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Estimates how many members there are by averaging with them, not by counting the table (Jelasity et al.
-   * 2005). Takes `cycles` (default 40; 60 at most) gossip intervals, 8 s with the lan profile, and one small
-   * packet per member and cycle each way. Without loss the error at 10,000 members is below 0.1 %. Only
-   * hearsay members take part. Rejects with ERR_LAYER_FAILED when too many estimates run.
+   * Estimates the number of members by gossip averaging (Jelasity et al. 2005), without counting the member table. It
+   * runs for `cycles` gossip intervals (default 40, at most 60), by default 8 s with the lan profile. In each cycle,
+   * each member exchanges one small packet each way. Without loss, the error at 10,000 members is below 0.1 %. Only
+   * hearsay members take part. Rejects with ERR_LAYER_FAILED when too many estimates are running.
    */
   async estimate(options: { readonly cycles?: number | undefined } = {}): Promise<number> {
     const { cycles } = readOptions('estimate()', options, { cycles: NUMBER });
@@ -476,9 +476,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly keys: ClusterKeys;
 
   /**
-   * Events as an async iterator, without 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
-   * At most `capacity` events (default 1024) with 64 MiB of messages wait; then the oldest are dropped and
-   * counted in `dropped`. Ends when the cluster stops, its thread is lost, or `signal` aborts.
+   * Returns the events as an async iterator, except 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
+   * It buffers at most `capacity` events (default 1024) and 64 MiB of messages. Beyond that, the oldest events are
+   * dropped and counted in `dropped`. It ends when the cluster stops, the engine's thread is lost, or `signal` aborts.
    */
   events(
     options: { readonly signal?: AbortSignal | undefined; readonly capacity?: number | undefined } = {},

@@ -21,9 +21,10 @@ export interface AlarmPort {
 }
 
 /**
- * The timers for the next alarms of an open shard. The timers are only hints, so a wrong one does no harm. A run checks
- * the alarm again once it has exclusive access to its actor. If a run does not commit, the next poll finds the alarm
- * again.
+ * The timers for the next alarms of an open shard. The alarms come from periodic polls of the shard's stored state.
+ *
+ * The timers are only hints, so a wrong one does no harm. When a timer fires, the alarm is checked again with exclusive
+ * access to its actor. If the handler's result is not committed, the next poll finds the alarm again.
  */
 export class ShardAlarms {
   readonly #id: number;
@@ -53,8 +54,9 @@ export class ShardAlarms {
   }
 
   /**
-   * Takes the result of a poll, the earliest alarm first. The result may be older than changes that were passed to
-   * plan(), so it can make a key's timer earlier, but never later.
+   * Sets timers for the alarms that a poll has found, which are sorted by due time. The poll may have read the store
+   * before a change that plan() has already applied. So a polled alarm may add a timer or move one to an earlier time,
+   * but never postpones one.
    */
   onPoll(alarms: readonly NextAlarm[], limit: number): void {
     this.#refillAt = alarms.length >= limit ? limit / 2 : -1;

@@ -20,11 +20,9 @@ const TICK_MS = 50;
  * large statements, which cost less than many small ones.
  */
 const LANES = 2;
-/**
- * A statement that hits a conflict is retried at once, up to QUICK_TRIES times. After that, each retry follows a pause
- * that doubles up to PAUSE_MAX_MS.
- */
+/** A statement that hits a conflict is retried without a pause, up to this many times. */
 const QUICK_TRIES = 3;
+/** Each later try follows a pause, which doubles each time up to this limit, ms. */
 const PAUSE_MAX_MS = 400;
 /**
  * Maximum number of tries on connections that turn out to be dead. Each failed try removes one dead connection from the

@@ -28,8 +28,10 @@ const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
 
 /**
  * A statement that fails fast if one of the tables is locked. After any statement has hung, this check runs before the
- * next one is sent. An ordinary statement cannot fail fast, because it waits for its table locks before it can set its
- * lock timeout. Its server process would even keep waiting after we have closed the connection.
+ * next one is sent.
+ *
+ * An ordinary statement cannot fail fast, because PostgreSQL takes its table locks before the statement can set a lock
+ * timeout. The server process of such a statement would keep waiting even after we have closed the connection.
  */
 export const CHECK_TABLES = `DO $$ BEGIN
   SET LOCAL lock_timeout = 20;

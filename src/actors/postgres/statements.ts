@@ -47,9 +47,12 @@ export const INSPECT: Statement<undefined> = {
 
 /**
  * Creates the tables. The advisory lock serializes hosts that start at the same time; with IF NOT EXISTS alone, all but
- * one would fail. Keys and states are stored as JSON in `text` columns. JSON escapes U+0000, which `text` cannot hold,
- * and `text` keeps the order of properties, which `jsonb` does not. The primary key uses a hash of the key, because a
- * key can exceed the size of an index entry.
+ * one would fail.
+ *
+ * Keys and states are stored as JSON in `text` columns. Keys need JSON because it escapes U+0000, which `text` cannot
+ * hold. The type is not `jsonb`, because that would change the order of properties.
+ *
+ * The primary key uses a hash of the actor's key, because the key itself can exceed the size of an index entry.
  */
 export const CREATE_TABLES: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -66,8 +69,9 @@ export const CREATE_TABLES: Statement<undefined> = {
 };
 
 /**
- * Creates the table of alarms, which only hosts with alarms need. Neither index starts with `name`. If both did, the
- * planner could pick the wrong index for a value of `name` that its statistics do not cover yet.
+ * Creates the table of alarms, which only hosts with alarms need. Neither of its two indexes starts with `name`, on
+ * purpose. If both did, both would match every query. The planner could then pick the wrong one for a new `name` that
+ * its statistics do not cover yet.
  */
 export const CREATE_ALARMS: Statement<undefined> = {
   text: `DO $$ BEGIN
@@ -115,8 +119,10 @@ export const READ_TOKEN: Statement<number> = {
 
 /**
  * Advances a shard's fencing token, but only if the new token is the stored one plus 1. So a delayed statement cannot
- * take the shard from a later owner. The first try has a longer lock timeout than LOCK_MS: an old owner that keeps
- * committing holds the row's lock almost all the time, so a short wait would keep failing.
+ * take the shard from a later owner.
+ *
+ * The statement waits for the row's lock for `patienceMs`, if that is longer than the usual LOCK_MS. An old owner that
+ * keeps committing holds this lock almost all the time, so a short wait would keep failing.
  */
 export const ADVANCE_TOKEN: Statement<Fence> = {
   text: `

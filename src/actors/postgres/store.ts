@@ -6,8 +6,10 @@ import type { PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
 
 /**
- * Keeps actors in PostgreSQL 11 or newer, through the program's `pg` pool, of which it uses at most half. It creates
- * its tables in the current schema. The pool must reach the primary. The result is an AlarmStore.
+ * Returns a store that keeps actors in PostgreSQL 11 or newer. The result is an AlarmStore, so it keeps alarms too. It
+ * creates its tables in the current schema.
+ *
+ * `pool` is the program's `pg` pool, and must connect to the primary. The store uses at most half of its connections.
  */
 export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
@@ -98,8 +100,9 @@ function escaped(json: string): string {
 }
 
 /**
- * Undoes escaped(). The escapes that JSON.stringify() itself wrote must stay. They can be told apart, because they are
- * either control characters or lone surrogates in lower-case hex, while escaped() writes upper case.
+ * Undoes escaped(), but leaves the `\u` escapes that JSON.stringify() wrote. The two kinds can be told apart. escaped()
+ * writes non-ASCII characters in upper-case hex. JSON.stringify() escapes only ASCII control characters and lone
+ * surrogates, and writes lower-case hex.
  */
 function unescaped(json: string): string {
   return json.replace(/\\\\|\\u(?!00[0-7])([0-9A-F]{4})/g, (whole, hex?: string) =>

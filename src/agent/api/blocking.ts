@@ -13,9 +13,9 @@ const QUIET_MS = 100;
 export const QUERIES_KEPT = 4096;
 
 /**
- * A subject is what an answer depends on, such as `service/web`, and subjects are matched by prefix. Appending this
- * terminator makes that an exact match. If a KV key contains this character, the worst result is that an unchanged
- * answer is read again.
+ * Marks the end of a subject, which is the name of what an answer depends on, such as `service/web`. Subjects are
+ * matched by prefix, so `service/web` alone would also match `service/web2`. With END appended, it matches only itself.
+ * A KV key may contain this character, but at worst that makes us read an unchanged answer again.
  */
 const END = '\0';
 
@@ -151,16 +151,16 @@ export class BlockingQueries {
     topic.body = body;
     topic.index = Math.max(topic.index + 1, own ?? this.#clock.wallMs());
     topic.otherIndex = own;
-    // A client may also send back `own`, the index that indexOf() derives from the answer. Treat that as up to date
-    // only if it has grown with this change. Otherwise a client with the old answer would send the same value, and miss
-    // the change.
+    // `accepted` lists the indexes by which a client shows that it has the current answer. Besides `topic.index`, a
+    // client may send `own`, which indexOf() derives from the answer. Accept `own` only if it has grown with this
+    // change. Otherwise a client with the old answer could send the same value, and would miss the change.
     topic.accepted = own !== undefined && own > before ? [topic.index, own] : [topic.index];
     for (const wake of [...topic.waiting]) wake();
   }
 
   #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
-    // The watched prefix depends on whether the answer is an empty list. It is still safe to compute it only once,
-    // because any change of the answer wakes all waiting clients, which removes the topic from #watched.
+    // finish() below can reuse this prefix, although watchedPrefixOf() depends on the current answer. When the answer
+    // changes, all waiting clients are woken at once, so none keeps waiting under an outdated prefix.
     const prefix = watchedPrefixOf(topic);
     this.#watched.add(prefix, topic);
     return new Promise((resolve) => {

@@ -16,11 +16,9 @@ const PAGE = 100;
 const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
-/**
- * The number of members with which a map is compared, and the interval of these comparisons. Comparing equal maps costs
- * a few hundred bytes.
- */
+/** The number of members with which a map is compared. */
 const COMPARED = 3;
+/** The interval between these comparisons, ms. Comparing equal maps costs a few hundred bytes. */
 const COMPARE_MS = 10_000;
 /** Number of random members that are asked for the names of their maps. */
 const ASKED = 32;

@@ -7,8 +7,8 @@ import type { Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
 /**
- * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent without other
- * members concludes in less time that it is alone, so its requests do not fail.
+ * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent that really is
+ * alone finds that out sooner, so its requests do not fail.
  */
 const WAIT_MS = 5000;
 
@@ -51,8 +51,8 @@ export function waitingUntilKnown(agent: AgentContext, routes: readonly Route[],
 }
 
 /**
- * Returns a function to call for each request. That function returns a promise for the request to wait on, or undefined
- * once the subject is known.
+ * Returns a function that each request calls before its route runs. Until the agent has loaded the subject's data, the
+ * function returns a promise that the request must wait for. After that, it returns undefined.
  */
 function gateOf({ name, load }: Subject, agent: AgentContext, clock: Clock): () => Promise<void> | undefined {
   const waiting = new Set<() => void>();

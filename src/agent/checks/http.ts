@@ -29,8 +29,8 @@ export async function checkHttp(way: HttpWay, signal: AbortSignal): Promise<Chec
 }
 
 /**
- * Returns the request that follows a redirect. As in Go's client, only 307 and 308 repeat the method and the body, and
- * another host gets neither the Host header nor credentials.
+ * Returns the request that follows a redirect. The rules are those of Go's client. Only 307 and 308 repeat the method
+ * and the body. A redirect to another host drops the Host header and the credentials.
  */
 function redirected(way: HttpWay, status: number, from: URL, to: URL): HttpWay {
   const isKept = (name: string): boolean =>

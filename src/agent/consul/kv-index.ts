@@ -4,15 +4,19 @@ import { entriesBelow, readEntry } from '../services/kv-store.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 /**
- * Maximum number of marks (see KvIndex). When the oldest mark is evicted, its index becomes the minimum index of all
- * prefixes, so that no client misses that change.
+ * Maximum number of marks, which record deletions and out-of-order writes by key (see KvIndex). When the oldest mark is
+ * evicted, we no longer know which key it was about. So the index of every prefix is raised to at least that mark's
+ * index, and no client misses the change.
  */
 const MARKS_MAX = 1024;
 
 /**
  * Computes the index of a key prefix for blocking queries. As in Consul, it is the highest ModifyIndex of the keys with
- * that prefix. That value alone does not grow when a key is deleted, or when another agent's write arrives out of
- * order. So each such change is recorded as a mark: the key with a fresh index, which also counts towards its prefixes.
+ * that prefix.
+ *
+ * The index must grow with every change. But the highest ModifyIndex does not grow when a key is deleted, or when
+ * another agent's write arrives out of order. So each such change is recorded as a mark, which pairs the key with a
+ * new, higher index. The index of a prefix also takes the marks of its keys into account.
  */
 export class KvIndex {
   keys = new SortedKeys();

@@ -143,8 +143,8 @@ function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearc
   };
   return {
     subject: `kv/${prefix}`,
-    // A query on a prefix without keys wakes at any KV write. Spring Cloud watches several prefixes in turn, and relies
-    // on this to get past the empty ones.
+    // While the prefix has no keys, a write to any key wakes the query. Spring Cloud relies on this: it watches several
+    // prefixes one after another, and an empty prefix would otherwise hold up the others.
     subjectWhenEmpty: 'kv/',
     isPrefix: true,
     read,

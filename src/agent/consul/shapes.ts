@@ -136,8 +136,9 @@ export function toCheck(
 }
 
 /**
- * Builds the check for whether the member is alive. A suspected member may well be alive, so it passes. `isStale` means
- * that this agent suspects its own network. The check then passes too, as the last state that can be trusted.
+ * Builds Consul's `serfHealth` check, which says whether a member is alive. The check passes for a suspected member,
+ * which may well be alive. It also passes with `isStale`, which means that this agent suspects a fault in its own
+ * network. The member's failure is then in doubt, so the check keeps the last state that can be trusted.
  */
 export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
   const isAlive = status === 'alive' || status === 'suspect' || isStale;
@@ -156,9 +157,11 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
 }
 
 /**
- * Returns the checks that Consul's API shows for an instance: its maintenance check if there is one, and then one check
- * that combines the results of all its real checks. `output` says why the instance fails, and `way` how it is checked.
- * Only the instance's own agent can supply these two.
+ * Returns the checks that Consul's API shows for an instance. The first is its maintenance check, if it has one. The
+ * last is a summary check that combines the results of all its real checks.
+ *
+ * `output` says why the instance fails, and `way` how it is checked. Both are known only if the instance belongs to
+ * this agent.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
   const { member, name, ownStatus } = instance;

@@ -46,8 +46,9 @@ export class AnswerWriter {
     this.#isFull = this.#isCut = false;
     this.#counts.answer = this.#counts.authority = this.#counts.additional = 0;
     this.#names.clear();
-    // Register each suffix of the question's name as a target for compression pointers. Its offset in the packet is
-    // HEADER_BYTES plus its offset in the text, because the packet has one length byte where the text has a dot.
+    // Register each suffix of the question's name as a target for compression pointers. A suffix at index `i` of the
+    // dotted name is at HEADER_BYTES + i in the packet. The offsets correspond because each label takes one extra byte
+    // in both forms: a dot after it in the text, and a length byte before it in the packet.
     for (let i = 0; i < name.length; i = name.indexOf('.', i) + 1 || name.length)
       this.#names.set(name.slice(i), HEADER_BYTES + i);
   }

@@ -234,9 +234,11 @@ export class Responder {
   }
 
   /**
-   * Returns the host name under which answers refer to an instance. That is `<member>.node` if the instance has its
-   * member's IP, and `<IP in hex>.addr` for any other IP, both followed by the domain. A host name is used as it is.
-   * Returns undefined when the result is not a valid DNS name.
+   * Returns the host name under which answers refer to an instance, or undefined if that is not a valid DNS name:
+   *
+   * - `<member>.node.<domain>` if the instance has its member's IP.
+   * - `<IP in hex>.addr.<domain>` if it has any other IP.
+   * - The instance's own host, if that is a name and not an IP.
    */
   #targetOf(instance: Instance, domain: string): Target | undefined {
     const known = this.#targets.get(domain)?.get(instance);

@@ -43,8 +43,8 @@ export class UdpSockets {
   }
 
   /**
-   * The machine's addresses, which each get a socket. The list is empty unless the host is a wildcard and the system
-   * lists its addresses.
+   * Returns the machine's addresses, each of which gets its own socket. Returns an empty list if #host is not a
+   * wildcard address, or if the system does not list its addresses.
    */
   #addresses(): string[] {
     if (this.#host !== '0.0.0.0' && this.#host !== '::') return [];

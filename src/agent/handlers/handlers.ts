@@ -19,8 +19,9 @@ interface HandlersLog {
 
 /**
  * Runs the operator's scripts on member events, with the same input that Serf gives its handlers. Each handler runs one
- * process at a time, and events that occur meanwhile wait for its next run. Handlers come from the agent's settings
- * alone: whoever could set one over HTTP could run anything.
+ * process at a time, and events that occur meanwhile wait for its next run.
+ *
+ * Handlers can be set only in the agent's settings. If they could be set over HTTP, a client could run any command.
  */
 export class Handlers {
   readonly #cluster: Cluster;

@@ -14,7 +14,8 @@ type MemberChanges = Map<string, { readonly event: MemberEvent; readonly member:
 
 /**
  * The events that wait for one handler while its script runs. Only the latest event of each member is kept, which
- * bounds the queue, and all members with the same event are passed to one run. User events stay in order.
+ * bounds the queue. Members with the same kind of event, such as all that have joined, are passed to one run of the
+ * script. User events are not merged, and stay in order.
  */
 export class Lane {
   readonly handler: Handler;

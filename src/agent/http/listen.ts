@@ -33,8 +33,8 @@ export interface ListenOptions {
 }
 
 /**
- * Starts the agent's HTTP server. Rejects with ERR_CONFIG_INVALID when the address is reachable from other machines
- * without protection, and with ERR_BIND_FAILED.
+ * Starts the agent's HTTP server. Rejects with ERR_CONFIG_INVALID when other machines could reach an address that is
+ * not protected (see checkProtection()). Rejects with ERR_BIND_FAILED when it cannot listen.
  */
 export async function listen(options: ListenOptions): Promise<HttpServer> {
   const { socket, addresses, routes, channels = [], access = {}, certificate, onFault = () => undefined } = options;

@@ -344,8 +344,8 @@ function countConnections(app: UwsApp, max: number): Counter {
       const before = requests;
       run();
       viewers++;
-      // The upgraded connection no longer counts as a request. Some versions of uWebSockets.js have reported that by
-      // calling onChange() during run(). With the other versions, decrement the count here.
+      // The upgraded connection no longer counts as a request. Some versions of uWebSockets.js call onChange() during
+      // run(), which has then decremented `requests` already. For the other versions, decrement it here.
       if (requests === before) requests--;
     },
     viewerClosed: () => {

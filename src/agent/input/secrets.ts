@@ -4,8 +4,8 @@ import { firstStatement, readDocument } from './document.ts';
 import { InputError, mistake, NOT_UTF8, type Text, type Warn } from './text.ts';
 
 /**
- * If a line of a token file has several words, each must be at least this long, or the line is refused. A shorter word
- * is probably prose, and must not become a guessable token.
+ * A token file should have one token on each line. A line with several words is accepted as several tokens only if each
+ * word has at least this many characters. A shorter word is probably prose, and must not become a guessable token.
  */
 const TOKEN_CHARACTERS_MIN = 16;
 

@@ -11,8 +11,8 @@ export interface SyntaxMember {
   readonly offset: number;
   readonly value: Syntax;
   /**
-   * True when the value is an HCL block, object or list. If its key is repeated, the values are then collected into a
-   * list. When this is false, the last value of a repeated key wins.
+   * Decides what happens when `key` is repeated. If true, the values are collected into a list. If false, the last
+   * value wins. It is true when the value is an HCL block, object or list.
    */
   readonly appends: boolean;
 }

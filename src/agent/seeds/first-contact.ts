@@ -2,8 +2,8 @@ import type { Cluster } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 
 /**
- * An agent that has found no member waits this long for another member to contact it, ms. That is long enough for the
- * members of its former cluster, which try its address about once a second.
+ * An agent that has found no member waits this long for another member to contact it, ms. If the agent has just
+ * restarted, the members of its former cluster try its address about once a second, so they reach it within this time.
  */
 export const ALONE_MS = 2500;
 

@@ -1,10 +1,12 @@
 import type { Worker } from 'node:worker_threads';
 
 /**
- * Returns a function that reports whether a DNS lookup is still running. Call it after all clusters have stopped. It
- * matters because getaddrinfo() cannot be cancelled, and process.exit() waits for it: up to 30 s when the name server
- * is silent. A worker thread that is still alive counts too, because an engine's thread outlives its cluster only while
- * it is in such a lookup.
+ * Returns a function that reports whether a DNS lookup is still running. Call that function after all clusters have
+ * stopped. A running lookup delays the exit: getaddrinfo() cannot be cancelled, and process.exit() waits for it, up to
+ * 30 s when the name server is silent.
+ *
+ * A worker thread that is still alive counts as a running lookup, because nothing else keeps an engine's thread alive
+ * after its cluster has stopped.
  */
 export function watchLookups(): () => boolean {
   const threads = new Set<Worker>();

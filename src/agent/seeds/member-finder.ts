@@ -2,11 +2,9 @@ import { DEFAULT_PORT } from '../../cluster/input/resolve.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
 
-/**
- * The pauses between attempts, ms. While the agent is alone, the pause starts at FIRST_PAUSE_MS and doubles up to
- * PAUSE_MS. Once the agent knows another member, it is PAUSE_MS.
- */
+/** The first pause between attempts, ms. While the agent is alone, the pause doubles with each attempt. */
 const FIRST_PAUSE_MS = 1000;
+/** The longest pause between attempts, ms. It is also the pause once the agent knows another member. */
 const PAUSE_MS = 60_000;
 /** Maximum number of addresses per join. A few suffice, because one member knows all others. */
 const ADDRESSES_PER_JOIN = 5;

@@ -1,8 +1,8 @@
 import type { ClusterMap } from '../../index.ts';
 
 /**
- * How long to wait for map.synced(), which compares the map with several members, ms. After that, a complete exchange
- * with any one member is enough.
+ * The length of one round of caughtUp(), ms. The first round waits only for map.synced(), which compares the map with
+ * several members. In later rounds, a complete exchange with any one member is enough too.
  */
 const ALL_MS = 2000;
 /** Once ALL_MS has passed, each round starts an exchange with this many members at once. */

@@ -5,8 +5,8 @@ import { type Announcement, toAnnounced } from '../../registry/registration.ts';
 import type { ServiceDefinition, TaggedAddresses } from './definition.ts';
 
 /**
- * What Consul's API says about an instance beyond the fields of the registry. It travels in the instance's
- * metadata, so it arrives and ends together with the record. Most instances have none.
+ * The fields that Consul's API has for an instance, but hearsay's registry lacks. They are stored in the instance's
+ * metadata, so they are replicated and removed together with the instance. Most instances have none of them.
  */
 export interface ConsulMetadata {
   /** Why the service, or its whole member, is in maintenance. */

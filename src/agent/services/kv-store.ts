@@ -14,9 +14,11 @@ export const VALUE_BYTES_MAX = 65_536;
 /** The limits of the KV store. Every agent holds the whole store, and scans all keys for a prefix query. */
 const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES_MAX + BEHIND_BYTES };
 /**
- * Marks an entry whose flags exceed Number.MAX_SAFE_INTEGER. Such flags are stored as a 64-bit integer instead of a
- * float, and this fraction is added to the entry's creation time. An older agent, which reads flags only as floats,
- * then finds a creation time that is not an integer, and skips the entry.
+ * This fraction is added to an entry's creation time to mark that its flags are stored as a 64-bit integer. Flags are
+ * normally stored as a float, and need the integer form only above Number.MAX_SAFE_INTEGER.
+ *
+ * An older agent would misread such flags as a float. With this mark it skips the entry instead, because the creation
+ * time is not an integer.
  */
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */

@@ -26,8 +26,9 @@ type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
 
 /**
  * Loads an agent's services from the two sources other than HTTP. One is its settings. The other is a file in which the
- * agent saves what programs have registered, so that they need not register again after it restarts. The KV store is
- * saved in the same folder.
+ * agent saves what programs have registered, so that they need not register again after the agent restarts.
+ *
+ * This class also sets up the saving of the KV store, whose files are in the same folder.
  */
 export class ServiceSources {
   readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
@@ -98,8 +99,9 @@ export class ServiceSources {
       }
     };
     for (const service of services) await this.#services.register(service, 'program').catch((err) => errors.push(err));
-    // A check cannot be registered before its service, so retry such checks after the settings are applied. A program
-    // may have added a check to a service from the settings, or put such a service into maintenance.
+    // A saved check may belong to a service from the settings, for example when a program has put that service into
+    // maintenance. Registering such a check fails until the service exists. So retry the failed checks after the
+    // settings are applied.
     const later = checks.filter((check) => !registerCheck(check));
     await this.apply(settings);
     for (const check of later) registerCheck(check);

@@ -8,9 +8,10 @@ const FILE = 'reports.json';
 const REPORTS_FORMAT = 1;
 
 /**
- * Keeps the time of each TTL check's last report, so that a restart does not extend its deadline. Reports are frequent,
- * so they have a small file of their own, and no request waits for that file to be written. Returns the saved times by
- * check.
+ * Saves the time of each TTL check's last report, so that a restart of the agent does not extend the check's deadline.
+ * Returns the times that the previous run has saved, by check.
+ *
+ * Reports are frequent, so they have a small file of their own, and no request waits for that file to be written.
  */
 export async function keepReports(
   folder: string,

@@ -2,19 +2,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 
-/**
- * COPY_MS is how long one member may take to receive the writes, ms. If no member has received them, the copy is tried
- * again, in at most ROUNDS rounds.
- */
+/** How long one member may take to receive the writes, ms. */
 const COPY_MS = 500;
+/** Maximum number of attempts to copy the writes. An attempt has failed if no member has received them. */
 const ROUNDS = 3;
 /** Pause before a busy member is asked again, ms. */
 const BUSY_MS = 10;
 /** If the map has at most this many other members, each gets a copy. With more members, that would cost too much. */
 const ALL_MAX = 8;
 /**
- * With more than ALL_MAX other members, a write waits this long before it is acknowledged, ms. Without packet loss,
- * normal replication reaches the members that got no direct copy within this time.
+ * If the map has more than ALL_MAX other members, only one of them gets a direct copy. A write then waits this long
+ * before it is acknowledged, ms. Without packet loss, normal replication reaches the rest within this time.
  */
 const SPREAD_MS = 400;
 
@@ -27,8 +25,8 @@ export class WriteCopies {
   readonly #cluster: Cluster;
   readonly #map: ClusterMap;
   /**
-   * Members that are overdue in receiving our last copy. Later writes do not wait for such a member until the overdue
-   * exchange has ended.
+   * Members that have not received a copy within COPY_MS. Later writes skip such a member until the overdue exchange
+   * with it has ended.
    */
   readonly #late = new Set<string>();
   /**

@@ -11,9 +11,9 @@ import type { Settings } from './table.ts';
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * Lets an agent rejoin after it has missed a key rotation. It tries to join with the new keys in the settings. A key
- * counts as new if the keys file has never held it. Returns undefined when there are no new keys, or no seed accepts
- * them.
+ * Lets an agent rejoin after it has missed a key rotation. It tries to join with those keys in the settings that the
+ * keys file has never held, because they must be new. Returns undefined when there are no such keys, or when no seed
+ * accepts them.
  */
 export async function joinWithNewKeys(
   { keysFile, keys: configured = [], join = [] }: Settings,

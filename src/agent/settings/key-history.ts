@@ -2,10 +2,11 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 
-// The key history is a file with the SHA-256 of every key that a keys file has held, one on each line. It is needed
-// when the settings have a key that the keys file lacks. If the history has that key, a rotation has retired it. If
-// not, a rotation has introduced it while the agent was away. The history is a separate file, so that the keys file
-// stays the plain list that Serf reads.
+// The key history is a file with the SHA-256 of every key that a keys file has held, one on each line. It is a separate
+// file, so that the keys file stays the plain list that Serf reads.
+//
+// The history tells old keys from new ones when the settings have a key that the keys file lacks. If the history has
+// that key, a rotation has retired it. If not, a rotation has introduced it while the agent was away.
 
 const HEADER = 'hearsay key history 1';
 

@@ -99,8 +99,8 @@ export class SavedFile {
   }
 
   /**
-   * Throws if the file is protected. A write that has waited for the file to be loaded must call this, because a failed
-   * load may have protected the file meanwhile.
+   * Throws if the file must not be overwritten (see protect()). A write that has waited for the file to be loaded must
+   * call this, because the load may have failed and called protect() in the meantime.
    */
   assertUnprotected(): void {
     if (this.#isProtected) throw new Error(this.problem);

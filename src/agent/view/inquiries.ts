@@ -3,11 +3,9 @@ import type { Clock } from '../../util/clock.ts';
 
 /** Interval between two inquiries, ms. */
 const LOOK_MS = 10_000;
-/**
- * The shorter interval between inquiries that applies while the last answers are stale, ms. Answers are stale when the
- * member count has changed by more than the fraction CHANGED_SHARE since they were requested.
- */
+/** The interval between two inquiries while the last answers are stale, ms. */
 const LOOK_AGAIN_MS = 1000;
+/** Answers are stale when the member count has changed by more than this fraction since they were requested. */
 const CHANGED_SHARE = 0.01;
 /**
  * The polling interval while a suspicion is open, ms. It is short because other members may confirm the suspicion at
@@ -35,8 +33,8 @@ export class Inquiries {
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
   /**
-   * The outcome and number of steps that were last sent to viewers for each suspicion. The key is the suspicion's start
-   * time and member.
+   * For each suspicion, the outcome and number of steps that viewers were last sent. The map's key combines the time at
+   * which the suspicion began and the suspected member.
    */
   #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];

@@ -1,17 +1,17 @@
 /**
  * What the agent sends to its viewers: the dashboard, and programs that follow a cluster. All of it is JSON.
  *
- * A viewer gets one snapshot by HTTP, then numbered changes over a WebSocket. When a number is missing it gets a new
- * snapshot. Members are named by their place in the snapshot's lists (`id`), which they keep for as long as `run` is
- * the same. Times are milliseconds of the agent's wall clock, unless a name says otherwise.
+ * A viewer gets one snapshot by HTTP, then numbered changes over a WebSocket. If it misses a number, it fetches a new
+ * snapshot. A member's `id` is its index in the snapshot's lists. Ids stay valid as long as the field `run` of the
+ * messages stays the same. Times are milliseconds of the agent's wall clock, unless a name says otherwise.
  *
- * An agent on another machine answers 401 without a token. It is sent as `Authorization: Bearer TOKEN`; a WebSocket
- * names it among its protocols: `['hearsay', 'token.' + base64url(TOKEN)]`.
+ * A viewer on another machine needs a token, or it gets 401. An HTTP request sends the token as
+ * `Authorization: Bearer TOKEN`. A WebSocket sends it among its protocols: `['hearsay', 'token.' + base64url(TOKEN)]`.
  */
 
 /**
- * State of a member in one letter: alive, suspected, failed, left; `b`: alive, but its application is blocked; `-`: it
- * was forgotten, and its row stays empty.
+ * The state of a member as one letter. `a` is alive, `s` suspected, `f` failed and `l` left. `b` is alive with a
+ * blocked application. `-` marks the empty row of a member that was forgotten.
  */
 export type StateLetter = 'a' | 's' | 'f' | 'l' | 'b' | '-';
 
@@ -200,9 +200,11 @@ export interface MemberDetails {
 }
 
 /**
- * `GET /v1/hearsay/suspicions`: the suspicions of the last hour, latest first. Each answers "why was it
- * declared dead?", or "why was it not?". `GET /v1/hearsay/suspicions/:name?at=` is the latest suspicion of
- * a member as the member `at` saw it, or null.
+ * One suspicion, which explains why a member was or was not declared dead.
+ *
+ * `GET /v1/hearsay/suspicions` lists the suspicions of the last hour, the latest first.
+ * `GET /v1/hearsay/suspicions/:name?at=` returns the latest suspicion of the member `name` as the member `at` saw it,
+ * or null.
  */
 export interface Suspicion {
   readonly id: number;
@@ -228,9 +230,11 @@ export interface SuspicionStep {
 }
 
 /**
- * `GET /v1/hearsay/spread?news=rumor` or `?news=failed`: how the latest update of this kind reached the members; `null`
- * when there was none. `POST /v1/hearsay/spread` sends a test rumor, which is the latest one from then on. Viewers ask
- * again until `isComplete`.
+ * How one update has spread to the members.
+ *
+ * `GET /v1/hearsay/spread?news=rumor` (or `?news=failed`) returns this for the latest update of that kind, or `null` if
+ * there was none. Viewers repeat the request until `isComplete` is true. `POST /v1/hearsay/spread` sends a test rumor,
+ * which then counts as the latest rumor.
  */
 export interface Spread {
   readonly news: 'rumor' | 'broadcast' | 'joined' | 'failed' | 'left';

@@ -135,8 +135,8 @@ function without(point: Vector, axis: Vector): Vector {
 /** The direction in which the points differ most: the first principal axis, by power iteration. */
 function longestAxis(points: readonly Vector[]): Vector {
   const size = points[0]?.length ?? 0;
-  // Power iteration fails if its start vector is orthogonal to the principal axis. The components of this one all
-  // differ, so that symmetric sets of points do not cause that.
+  // Power iteration fails if its start vector is orthogonal to the principal axis. With a symmetric set of points, that
+  // could easily happen to a vector like (1, 1, 1). So start with a vector whose components all differ.
   let axis: Vector = Array.from({ length: size }, (_, i) => 1 / (i + 1));
   for (let step = 0; step < STEPS; step++) {
     const next = new Array<number>(size).fill(0);

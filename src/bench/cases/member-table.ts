@@ -1,7 +1,12 @@
 /**
- * Measures the member table: merging a push/pull body of known members, a first join and a packet of updates; choosing
- * the next probe target; encoding our own push/pull body; and looking up a name. Members have names of 10 bytes and
- * metadata of 24 bytes. Goal: merging 10,000 unchanged node states in at most 2 ms.
+ * Measures these operations of the member table:
+ *
+ * - merging a push/pull body of known members, the body of a first join, and a packet of updates
+ * - choosing the next probe target
+ * - encoding our own push/pull body
+ * - looking up a name
+ *
+ * Members have names of 10 bytes and metadata of 24 bytes. Goal: merging 10,000 unchanged node states in at most 2 ms.
  */
 import type { Backend } from '../../kernels/backend.ts';
 import type { Interner, MemberTable, PacketCodec } from '../../kernels/contract.ts';

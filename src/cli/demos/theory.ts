@@ -25,10 +25,13 @@ const HOP_MS = 40;
 const RING_TIMEOUTS = 2.5;
 
 /**
- * Theoretical behaviour of a cluster with n members at these intervals. Members gossip at random phases. So a
- * member that knows a rumor passes it on at a steady rate, and the epidemic follows the logistic curve x(t) =
- * n / (1 + (n - 1) e^(-beta t)), beta = fanout (1 - loss) / interval (Demers et al. 1987, Bailey; the same
- * curve as in SWIM §4.1 and Serf's simulator).
+ * Theoretical behaviour of a cluster of n members with the given intervals. The members' gossip timers are not in step,
+ * so a rumor is passed on at a steady rate and not in rounds. The number of members that know it at time t then follows
+ * the logistic curve
+ *
+ *   x(t) = n / (1 + (n - 1) e^(-beta t)),  where beta = fanout (1 - loss) / interval
+ *
+ * (Demers et al. 1987, Bailey; the same curve as in SWIM §4.1 and Serf's simulator).
  */
 export class Theory {
   readonly n: number;
@@ -83,10 +86,12 @@ export class Theory {
   }
 
   /**
-   * Time until all members know each other when all start at once, ms. There are n updates, and every member must send
-   * each of them ln n + 0.58 times before all members have it (the coupon collector's problem). In each interval a
-   * member sends `fanout` packets, each with many updates. The fast profile announces every join at once, so there only
-   * the time for the last join counts.
+   * Time until all members know each other when all start at once, ms.
+   *
+   * There are n updates, one per join. Every member must send each update ln n + 0.58 times before all members have it
+   * (the coupon collector's problem). In each interval a member sends `fanout` packets, each with many updates.
+   *
+   * The fast profile announces every join at once, so with that profile the result is the time for a single join.
    */
   joinMs(nameBytes: number): number {
     if (this.#isFast) return this.membershipMs();
@@ -102,10 +107,14 @@ export class Theory {
   }
 
   /**
-   * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next heartbeat,
-   * on average half an interval after the crash, and then probes. With other profiles, in each period n - 1 members
-   * each probe one of n - 1 members. So the crashed one is probed after one period on average, and a probe needs a
-   * period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait for the
+   * Expected time from a crash to the first suspicion, ms.
+   *
+   * With the fast profile, a neighbour misses the next heartbeat, on average half an interval after the crash, and then
+   * probes.
+   *
+   * With other profiles, the result is two probe periods. In each period, each of the n - 1 others probes one of n - 1
+   * members, so the crashed member is first probed after one period on average. That probe takes another period to
+   * fail. (SWIM §2.2 gives e / (e - 1) periods, but counts from the start of the period of the crash.) The wait for the
    * first probe is exponentially distributed, so in a third of all runs it exceeds one period.
    */
   firstSuspicionMs(): number {

@@ -41,8 +41,8 @@ export class ChangeLog implements MemberLog {
   #notedCount = 0;
   #notedType: RowEventName = 'join';
   /**
-   * The current run occupies #words[#runAt, #at). These are the records whose events the engine has reported, but which
-   * takeRun() has not returned yet.
+   * The current run occupies #words[#runAt, #at). next() adds a record to it once the engine has reported that record's
+   * event, and takeRun() returns the run and starts a new one.
    */
   #runAt = 0;
   #at = 0;

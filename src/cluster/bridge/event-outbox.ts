@@ -54,10 +54,12 @@ interface Handed {
 }
 
 /**
- * Holds events back until the program has taken the earlier ones. However far behind the program is, it then has to
- * deserialize only a few events per turn of its event loop. The number of waiting events is limited, because the
- * network decides how many arrive. Above the limit, the newest messages are dropped and counted. Events about members
- * are never dropped: when many wait, they are merged, so that only a few per member remain.
+ * Holds events back until the program has taken the earlier ones. So even a program that is far behind has to
+ * deserialize only a few events per turn of its event loop.
+ *
+ * The number of waiting events is limited, because the network decides how many arrive. Above the limit, the newest
+ * messages are dropped and counted. Events about members are never dropped: when many wait, they are merged, so that
+ * only a few per member remain.
  */
 export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };

@@ -129,8 +129,10 @@ class Change {
   }
 
   /**
-   * Returns the key fingerprints of each member, the primary first. Also collects the failed members that the others
-   * remember: if this node started during a partition, it has never seen the members on the other side.
+   * Asks all members for their key fingerprints, and returns them by member, with the primary key first.
+   *
+   * The answers also name the failed members that each member remembers, and these are passed to #noteFailed(). Our own
+   * list may lack them: a node that started during a partition has never seen the members on the other side.
    */
   async list(): Promise<Map<string, readonly string[]>> {
     const answers = await this.ask(Uint8Array.of(KEY_STEP.list, 1));

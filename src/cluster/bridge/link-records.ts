@@ -1,5 +1,6 @@
-// A turn of the event loop that sends a single message produces one short record. That record crosses threads as plain
-// bytes, because cloning nested objects takes 50 % longer.
+// Packs a single link record for the trip between the program's thread and the engine's thread. When a turn of the
+// event loop sends just one message, it produces one short record. That record is posted as plain bytes, because
+// cloning it as nested objects takes 50 % longer. The format is:
 //
 //   id i32 | credit u32 | data
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
@@ -12,8 +13,8 @@ const HEAD_BYTES = 8;
 const DATA_BYTES_MAX = 2048;
 
 /**
- * Packs a turn that consists of one short write without a receipt, or of one short chunk of received data. Returns
- * undefined for any other turn.
+ * `turn` has the commands or events of one turn of the event loop. If it is a single short write that asks for no
+ * receipt, or a single short chunk of received data, this packs it into bytes. Otherwise it returns undefined.
  */
 export function packRecord(turn: readonly (LinkCommand | LinkEvent)[]): Uint8Array | undefined {
   const only = turn.length === 1 ? turn[0] : undefined;

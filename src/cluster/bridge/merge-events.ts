@@ -20,11 +20,16 @@ interface Timeline {
 }
 
 /**
- * Holds the events for a program that has not taken any for a long time, and merges those about the same member. At
- * most four events remain per member: 'dead' or 'leave' (if it was a member before), 'join' or 'update' with the
- * current data, 'suspect' or 'alive', and 'stall' or 'resume'. They are queued at the position of the member's last
- * event. A member that came and went in the meantime is left out. So the number of events is bounded by the number of
- * members before and after the backlog. Events that are not about members are kept unchanged.
+ * Holds the events for a program that has not taken any for a long time, and merges those about the same member. Events
+ * that are not about members are kept unchanged. At most four events remain per member, one from each group:
+ *
+ * - 'dead' or 'leave', if it was a member before
+ * - 'join' or 'update', with the current data
+ * - 'suspect' or 'alive'
+ * - 'stall' or 'resume'
+ *
+ * They are queued at the position of the member's last event. A member that came and went in the meantime is left out.
+ * So the number of events is bounded by the number of members before and after the backlog.
  *
  * Each event is merged when it is added. Merging a hundred thousand at once would block the thread.
  */

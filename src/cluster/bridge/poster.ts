@@ -4,9 +4,9 @@ import type { FromWorker } from './bridge.ts';
 import type { RuntimeEvent } from './change-log.ts';
 
 /**
- * Posts messages from the engine's thread, in their order. postMessage() copies the whole buffer of a payload at once,
- * which would block the engine if the payload is large. So a large payload is copied over several passes of the event
- * loop, and the copy is transferred to the other thread.
+ * Posts messages from the engine's thread, in their order. postMessage() would copy a payload's whole buffer in one
+ * step, which blocks the engine if the payload is large. So this class copies a large payload itself, over several
+ * passes of the event loop. It then transfers that copy to the other thread, which needs no further copying.
  */
 export class Poster {
   readonly #send: (message: FromWorker, moved?: ArrayBuffer[]) => void;

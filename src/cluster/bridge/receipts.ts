@@ -7,15 +7,16 @@ const AWAITED = 1;
 /** Bytes of this memory. */
 export const RECEIPTS_BYTES = 8;
 /**
- * For a payload of at least this many bytes, the engine is woken as soon as the program has taken it. Until then the
- * payload counts against the byte limit of EventOutbox, and uses a noticeable part of it.
+ * A payload of at least this many bytes uses a noticeable part of EventOutbox's byte limit. It counts against that
+ * limit until the engine learns that the program has taken it. So for such a payload, the program wakes the engine at
+ * once.
  */
 const PROMPT_FROM_BYTES = 16_384;
 
 /**
- * Notifies the engine's thread that the program has taken batches of events. The program counts the batches in shared
- * memory. It posts a message as well only when the engine is waiting for a receipt, because waking a thread costs more
- * than delivering several events.
+ * Tells the engine's thread how many batches of events the program has taken. The program normally just increments a
+ * counter in shared memory, because waking a thread costs more than delivering several events. Only when the engine is
+ * waiting for that counter to change does the program also post a message to wake it.
  */
 export class Receipts {
   readonly #shared: Int32Array;

@@ -29,9 +29,11 @@ export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: n
 const EPOCH_JITTER_MS = 1000;
 
 /**
- * Returns the previous epoch (the wall-clock time at which the engine's clock was 0), unless the wall clock was
- * adjusted. The computed epoch jitters from call to call, and must be stable because a suspicion is identified by its
- * start time.
+ * Keeps the epoch stable, which is the wall-clock time at which the engine's clock was 0. `beforeMs` is the epoch used
+ * so far, and `nowMs` a newly computed one. Returns `nowMs` only if the two differ so much that the wall clock must
+ * have been adjusted.
+ *
+ * A computed epoch jitters from call to call. That would change the start times of suspicions, which identify them.
  */
 export function steadyEpoch(beforeMs: number, nowMs: number): number {
   return Math.abs(nowMs - beforeMs) < EPOCH_JITTER_MS ? beforeMs : nowMs;

@@ -5,8 +5,8 @@ import type { Clock } from '../../util/clock.ts';
 const noRequest = new AsyncResource('hearsay');
 
 /**
- * Runs `step` outside the caller's async context. One of our timers or turns does work for many of the application's
- * requests. Its callbacks must therefore not see the AsyncLocalStorage of the one request that happened to schedule it.
+ * Runs `step` outside the caller's async context. A single timer of ours may do work for many of the application's
+ * requests. Its callback must therefore not see the AsyncLocalStorage of the one request that happened to schedule it.
  */
 export function outsideRequests<T>(step: () => T): T {
   // Run `step` in a fresh AsyncResource instead of `noRequest` itself. A listener may call

@@ -66,8 +66,9 @@ export class EventBatcher<T> {
   }
 
   /**
-   * Delivers one event, and returns false when the turn's time is used up. This is a separate callback for
-   * Array.every(), so that during a join V8 has to optimise only this function and not all of #turn().
+   * Delivers one event, and returns false when the turn's time is used up. #turn() passes it to Array.every() instead
+   * of having a loop body of its own. When a join brings a burst of events, V8 then has to optimise only this small
+   * function, and not all of #turn().
    */
   readonly #deliverInTime = (event: T): boolean => {
     this.#at++;

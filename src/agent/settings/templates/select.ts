@@ -70,8 +70,8 @@ function partsOf(value: string): string[] {
 }
 
 /**
- * Filters by each value separately, and concatenates the results. So `exclude` with two values keeps an address that
- * only one of them matches.
+ * Makes a selector that filters the addresses once for each of its values, and concatenates the results. So `exclude`
+ * with two values removes only the addresses that match both: any other address survives one of the two passes.
  */
 function inTurn(testOf: (value: string) => Test): Selector {
   return (all, values, isKept) =>

@@ -29,8 +29,8 @@ const KEYS: Record<string, Compare> = {
 };
 
 /**
- * Sorts by the keys in `list`, such as `default,-size`. With a partial order the result depends on the algorithm, so
- * this uses the same one as Go.
+ * Sorts by the keys in `list`, such as `default,-size`. Some keys define only a partial order (PARTIAL_KEYS), and the
+ * result then depends on the sorting algorithm. So this uses insertion sort, as Go does for short lists.
  */
 export function sorted(all: Addresses, list: string): Addresses {
   const keys = list.split(',').map((text) => {
