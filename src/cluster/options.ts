@@ -22,11 +22,13 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly name?: string | undefined;
   /**
-   * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one. Default:
-   * port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine need that. When all
-   * seeds are on 127.0.0.1, the cluster is probably local to this machine, so the default is "127.0.0.1:7946". That
-   * exception does not apply if one of those seeds knows members on other machines. If another process has this port,
-   * the next free one is used.
+   * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one.
+   *
+   * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine need that. If
+   * another process has the default port, the next free one is used.
+   *
+   * When all seeds are on 127.0.0.1 and none of them knows members on other machines, the cluster is probably local to
+   * this machine. The default is then "127.0.0.1:7946".
    */
   readonly bind?: string | { readonly host?: string | undefined; readonly port?: number | undefined } | undefined;
   /**
@@ -35,10 +37,12 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly advertise?: string | undefined;
   /**
-   * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried. Names are
-   * resolved to all their addresses, and again whenever a seed is not a live member. Our own address among them is
-   * ignored. A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`, and a function may return
-   * the list (docs/production.md#seeds).
+   * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried. A host
+   * name is resolved to all its addresses, and this node's own address is ignored. The name is resolved again whenever
+   * a seed is not a live member.
+   *
+   * A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`. Instead of a list, you may pass a
+   * function that returns one (docs/production.md#seeds).
    */
   readonly seeds?: S | undefined;
   /**
@@ -52,8 +56,9 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly joinTimeoutMs?: number | undefined;
   /**
-   * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast'. The default is 'lan' instead
-   * when `tuning` sets SWIM's failure detection times but none of the heartbeat ring's.
+   * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast', which detects failures with a
+   * ring of heartbeats. The default is 'lan' instead when `tuning` sets failure detection times only for SWIM's probes,
+   * and none for that ring.
    */
   readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */

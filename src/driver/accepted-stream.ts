@@ -17,8 +17,9 @@ import type { StreamAccount } from './stream-budget.ts';
 export const STREAM_MESSAGES_MAX = 4;
 
 /**
- * Maximum number of watch connections (see CrashWatch) that we hold. Only our ring predecessor watches us, but earlier
- * predecessors may have vanished without closing their connections.
+ * Maximum number of watch connections that we hold. A watch connection is an idle stream that another member keeps open
+ * to detect our crash (see CrashWatch). Only our predecessor on the heartbeat ring needs one, but earlier predecessors
+ * may have vanished without closing theirs.
  */
 export const WATCHERS_MAX = 8;
 
@@ -153,8 +154,11 @@ export class AcceptedStream {
   }
 
   /**
-   * True when the sender has a member's IP address, or must have an encryption key. Only such senders get a long answer
-   * to a delta push-pull, in which a request of a few bytes can ask for all our rows. This check scans all members.
+   * True when encryption is required, so that the sender has proved that it has a key, or when the sender has a
+   * member's IP address. The address check scans all members.
+   *
+   * Only such senders get a long answer to a delta push-pull, in which a request of a few bytes can ask for all our
+   * rows.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;
@@ -163,7 +167,8 @@ export class AcceptedStream {
 
   /**
    * Sends an answer unless it is much longer than the request, so that an unknown sender cannot use us for
-   * amplification. Answers with our full state are the one exception, and are not sent through this method.
+   * amplification. Two kinds of answer bypass this method: our full state, and a delta push-pull answer to a sender
+   * that passes #isKnown().
    */
   #answerShortly(bytes: Uint8Array, more: boolean): void {
     const isShort = this.#isShort(bytes);

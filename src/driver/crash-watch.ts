@@ -13,9 +13,9 @@ import { whyFailed } from './stream-problems.ts';
  */
 const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
 /**
- * After a connection has closed, this many reconnects within PAUSE.firstMs are made without a pause. One is not enough:
- * the operating system closes the sockets of a dead process one by one, so its listener may still accept the first
- * attempt.
+ * When the watch connection closes, we reconnect at once to see whether the member refuses. This is the maximum number
+ * of such immediate attempts within PAUSE.firstMs. One is not enough: the operating system closes the sockets of a dead
+ * process one by one, so its listener may still accept the first attempt.
  */
 const QUICK_ATTEMPTS = 4;
 /** TCP counts as blocked when attempts have failed for this many ms, with no success between them. */
@@ -25,8 +25,10 @@ const BLOCKED_MS = 5000;
  * Keeps an idle connection to one member, to detect its crash (protocol §24.10). When a process ends, its operating
  * system closes the connection gracefully and refuses the next one. A crash is reported to the engine only when both
  * happen. A refusal alone could also come from a firewall, but a firewall resets the open connection instead of closing
- * it gracefully. The connection must also be end-to-end, because a restarting proxy looks exactly like a crashed
- * process.
+ * it gracefully.
+ *
+ * No crash is reported if the connection runs through a proxy, because a restarting proxy looks exactly like a crashed
+ * process. We rule out a proxy by checking that both sides see the same endpoints.
  */
 export class CrashWatch {
   readonly target: WatchTarget;

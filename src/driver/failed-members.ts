@@ -48,8 +48,8 @@ export class FailedMembers {
   }
 
   /**
-   * Returns the failed members that we try to reconnect to in this interval, the latest failure first. The `alive`
-   * members share this work, so each picks only a random part of the list.
+   * Returns the failed members that we try to reconnect to in this interval, the latest failure first. `alive` is the
+   * number of living members. They all share this work, so each picks only a random part of the failed members.
    */
   due(prng: Prng, nowMs: number, alive: number): FailedMember[] {
     const due: FailedMember[] = [];

@@ -97,8 +97,9 @@ export class NodeDriver {
   }
 
   /**
-   * Collects a datagram for handlePackets(). If engines share a codec, call handlePackets() before you call any other
-   * engine. `content` is the plain text, if the socket has already decrypted the datagram.
+   * Collects a datagram for handlePackets(). If several engines share a codec, call handlePackets() before you use any
+   * of the other engines, because the datagram waits in that codec. `content` is the plain text, if the socket has
+   * already decrypted the datagram.
    */
   addPacket(from: Address, bytes: Uint8Array, content?: Uint8Array): void {
     const { nowMs } = this;
@@ -118,8 +119,8 @@ export class NodeDriver {
   }
 
   /**
-   * Called when the system has refused to send to this address. The call may come in the middle of drain(), so the
-   * refusal is processed later.
+   * Called when the operating system has refused to send to this address. The engine is told at once. The call may come
+   * in the middle of drain(), so the engine's resulting output is drained later.
    */
   unreachable(to: Address): void {
     if (this.#isStopped) return;

@@ -10,8 +10,9 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
  */
 export const SOUGHT_AT_ONCE = 32;
 /**
- * The pings of a round are paced so that pinging a full list of failed members takes this fraction of the rejoin
- * interval. That time equals the shortest pause between rounds, so a round ends before the next one begins.
+ * The fraction of the rejoin interval that a round of pings takes at most, which is with REMEMBER_COUNT_MAX failed
+ * members. The pause between rounds is random, but never shorter than this fraction (see rejoinPauseMs()). So a round
+ * ends before the next one begins.
  */
 const ROUND_SHARE = 0.75;
 /**
@@ -37,9 +38,12 @@ export class Rejoiner {
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
   /**
-   * The earliest failure time among the members that have returned since the last quick round; Infinity if none has.
-   * The next quick round pings the members that failed shortly before that time or later, because they may be back too.
-   * A new refutation of ours counts like a return, with the current time.
+   * When a failed member returns, others that failed around the same time may be back too. This field holds the
+   * earliest failure time among the members that have returned since the last quick round; Infinity if none has. The
+   * next quick round pings the members that failed shortly before that time or later.
+   *
+   * Having to refute an accusation suggests that we were cut off ourselves. So it counts as the return of a member that
+   * failed just now.
    */
   #absentSinceMs = Number.POSITIVE_INFINITY;
   /**
@@ -80,9 +84,9 @@ export class Rejoiner {
   }
 
   /**
-   * Called when we were alone and have found a cluster through a seed. Members normally notify a node that returns
-   * after they declared it dead (ReturnNotices), but by now they may have forgotten us. So if we had lost contact with
-   * other members before, we give ourselves that notice.
+   * Called when we were alone and have found a cluster through a seed. If we remember failed members, we were probably
+   * cut off and declared dead, so our program should get the event 'rejoined'. Normally the other members trigger that
+   * event with a notice (ReturnNotices), but by now they may have forgotten us. So we send the notice to ourselves.
    */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);

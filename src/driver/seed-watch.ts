@@ -9,8 +9,8 @@ import type { RejoinPort } from './rejoin-port.ts';
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
- * About this many members of a cluster take part in a quick round (see SeedWatch). It is also the maximum number of
- * addresses per seed that each of them asks.
+ * This number limits a quick round (see SeedWatch) in two ways. Only about this many members of the cluster take part
+ * in it, and each of them asks at most this many addresses per seed.
  */
 export const SEED_WATCHERS = 3;
 /**
@@ -21,9 +21,10 @@ export const SEED_ASKERS = 256;
 /** Maximum number of addresses that a round asks at the same time. It is also the total limit for a quick round. */
 export const JOINS_AT_A_TIME = 8;
 /**
- * An address counts as an alias when it has answered this many joins in a row and still belongs to no live member. An
- * alias leads to a member that advertises another address, for example through a load balancer or a second interface.
- * One answer is not enough: it may come from a member that we list as dead and that has not refuted yet.
+ * An alias is an address that leads to a member that advertises another address, for example through a load balancer or
+ * a second interface. An address counts as an alias when it has answered this many joins in a row, and still no live
+ * member advertises it. One answer is not enough: it may come from a member that we list as dead and that has not
+ * refuted its death yet.
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
@@ -271,9 +272,10 @@ export class SeedWatch {
           round.onJoined();
           if (wasAlone && engine.aliveCount > 1) this.#onFound();
         } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
-        // Returning the credit lets the round ask another address. A quick round gets it back only for an optional
-        // address, so that the search of this machine's ports always completes. That is cheap, because closed ports
-        // refuse at once.
+        // `credit` is the number of joins that the round may still start. A thorough round always gets the credit for a
+        // finished join back, so it asks all its addresses. A quick round gets it back only for an optional address,
+        // which is an extra port at which a seed may listen. So the search of this machine's ports always completes.
+        // That is cheap, because closed ports refuse at once.
         if (round.isThorough || isOptional) round.credit++;
         this.#ask(round);
         this.#close(round);

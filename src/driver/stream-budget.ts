@@ -4,8 +4,9 @@ export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 /** Tracks how much of the budget one stream uses. */
 export interface StreamAccount {
   /**
-   * Reports that the stream holds this many bytes of a message. `isFixed` is true when it cannot free them now. If the
-   * budget is exceeded, the call closes a stream, possibly this one.
+   * Reports that the stream holds this many bytes of a message. If that exceeds the budget, the call closes a stream,
+   * possibly this one. `isFixed` is true when the bytes cannot be freed at the moment; such a stream is not chosen for
+   * closing.
    */
   hold(bytes: number, isFixed: boolean): void;
   /**

@@ -15,9 +15,11 @@ export function ownAbi(): Abi {
 }
 
 /**
- * Lists the differences between two sets of constants, one human-readable line each. The loader refuses an addon that
- * differs: it was built from other sources, so it would lay out the arenas differently. C++ defines only those
- * constants of `protocol` that it uses. So a protocol constant that the addon lacks does not count as a difference.
+ * Lists the differences between the addon's constants (`theirs`) and ours, one human-readable line each. The loader
+ * refuses an addon that differs: it was built from other sources, so it would lay out the arenas differently.
+ *
+ * A constant of `protocol` that the addon lacks does not count as a difference, because C++ defines only those that it
+ * uses.
  */
 export function abiDifferences(theirs: Abi, ours: Abi = ownAbi(), protocol: Abi = constants): string[] {
   const a = flatten(theirs);

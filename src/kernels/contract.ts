@@ -20,15 +20,21 @@ export type BackendName = 'native' | 'js';
 export const STATUS_UNKNOWN = 255;
 
 /**
- * Layout of a profile: layers (u32), vsn (6), port (u16 big-endian), IP length (u8), IP, metadata. When the layers
- * contain START_BIT, the start time of the member's process follows (START_BYTES; zeros while it is unknown).
+ * Byte offsets in a profile, which holds a member's address, versions and metadata. The fields are, in order: layers (a
+ * u32 bit set), protocol versions (`vsn`, 6 bytes), port (u16 big-endian), IP length (u8), IP, metadata.
+ *
+ * If START_BIT is set in `layers`, the start time of the member's process follows the metadata. It takes START_BYTES,
+ * which are zeros while the time is unknown.
  */
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
 /**
- * Why merge() stopped before the last record. The engine enlarges the arena that is full, and continues. `refusal` is
- * the exception: the record's name or profile was crafted to cause hash collisions, so more space would not help, and
- * the engine marks the record as refused.
+ * Why merge() stopped before the last record. Usually something is full, so the engine makes room and continues. Two
+ * values are different:
+ *
+ * - `refusal`: the record's name or profile was crafted to cause hash collisions. More space would not help, so the
+ *   engine marks the record as refused.
+ * - `engine`: the record needs a decision of the engine. This occurs only within absorb().
  */
 export const NEED = { none: 0, out: 1, rows: 2, names: 3, profiles: 4, refusal: 5, engine: 6 } as const;
 
@@ -120,11 +126,12 @@ interface Kernel {
 }
 
 /**
- * Stores each byte string once, under a small id from 1 up, with a reference count. All tables of a thread
- * share two interners: one for names, and one for profiles (address, port, versions, metadata). New ids count
- * up; the id that was freed last is reused first. Hash chains start with the newest string. The hash is
- * 32-bit murmur3 (x86_32) with the header word hashSeed. An attacker can find strings that collide under
- * every seed, so no chain gets longer than CHAIN_MAX.
+ * Stores each byte string once, under a small id from 1 up, with a reference count. All tables of a thread share two
+ * interners: one for names, and one for profiles (address, port, versions, metadata).
+ *
+ * A new string gets the most recently freed id, or else the next unused one. It is put at the front of its hash chain.
+ * The hash is 32-bit murmur3 (x86_32), seeded with the header word hashSeed. An attacker can find strings that collide
+ * under every seed, so the length of a chain is limited to CHAIN_MAX.
  */
 export interface Interner extends Kernel {
   readonly capacity: number;
@@ -173,10 +180,12 @@ export interface PacketCodec extends Kernel {
   index(count: number, first?: number): number;
 
   /**
-   * Reads `nodes` node states from the inbox, from relative offset `from` on, into records 0..nodes-1 (kind
-   * 6). inboxTop is the end of the data. Returns the relative offset after the last one, or -REJECT; then no
-   * record is valid. A readable entry with a field outside its limits gets RECORD_FLAG.refused and is counted
-   * in skippedParts.
+   * Decodes `nodes` push/pull node states into records 0..nodes-1, which get kind 6. The data begins at offset `from`
+   * of the inbox and ends at inboxTop. Returns the inbox offset after the last node state. On failure it returns
+   * -REJECT, and no record is valid.
+   *
+   * A node state that can be decoded but has a field outside its limits is not a failure. Its record gets
+   * RECORD_FLAG.refused and is counted in skippedParts.
    */
   indexState(from: number, nodes: number): number;
 
@@ -213,15 +222,21 @@ export interface MemberTable extends Kernel {
 
   /**
    * Applies records [first, first + count) of the codec in order: alive (§9.2), suspect (§9.3), dead (§9.4) and node
-   * states (§7.6). An alive node state is treated as an alive message, a left one as the member's own leave, and a dead
-   * or suspect one as a suspicion raised by us. Other kinds and records with the flag `refused` are skipped. The
-   * effects are listed in OUT (outCount; reset by each call). Returns the number of records that are done. When it is
-   * less than `count`, `need` says what to enlarge (or that OUT must be emptied) before the next call.
+   * states (§7.6). Other kinds are skipped. An alive node state is treated as an alive message, a left one as the
+   * member's own leave, and a dead or suspect one as a suspicion raised by us.
    *
-   * The engine runs callbacks (alive filter and CIDR filter) before this call, and sets RECORD_FLAG.refused. For a
-   * refutation, merge() raises the incarnation in TABLE.incarnation and in our own row; the engine adds the health
-   * penalty and sends the message. When a suspicion starts, merge() sets ROW_FLAG.suspicion. When it ends, merge()
-   * clears that flag and sets CHANGE_FLAG.suspicionEnded in the listed change.
+   * The resulting changes are listed in the section OUT. Its count, outCount, is reset by each call. Returns the number
+   * of records that are done. When it is less than `count`, `need` says what to enlarge (or that OUT must be emptied)
+   * before the next call.
+   *
+   * The work is divided between merge() and the engine as follows:
+   *
+   * - Filters: the engine runs the alive filter and the CIDR filter before this call, and sets RECORD_FLAG.refused.
+   *   merge() skips records with that flag.
+   * - Refutations: merge() raises the incarnation in TABLE.incarnation and in our own row. The engine adds the health
+   *   penalty and sends the message.
+   * - Suspicions: when one starts, merge() sets ROW_FLAG.suspicion. When it ends, merge() clears that flag, and tells
+   *   the engine by setting CHANGE_FLAG.suspicionEnded in the listed change.
    */
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
@@ -274,9 +289,9 @@ export interface MemberTable extends Kernel {
   noteExt(slot: number, ext: number, nowMs?: number): number;
 
   /**
-   * Writes members as push/pull node states (§7.6) into `out` from `at`, in the order of their slots: `count` slots
-   * from `first` on, by default all. The key "Hs" is written for members with capability flags. Returns the end offset,
-   * or -(the length that `out` must have) when `out` is too small.
+   * Writes members as push/pull node states (§7.6) into `out`, starting at offset `at`. It covers the slots [first,
+   * first + count) in order, by default all slots. A member's capability flags, if it has any, are written under the
+   * msgpack key "Hs". Returns the end offset, or -(the length that `out` must have) when `out` is too small.
    */
   encodeState(out: Uint8Array, at: number, first?: number, count?: number): number;
 
@@ -316,20 +331,23 @@ export interface BroadcastQueue extends Kernel {
   enqueue(count: number): number;
 
   /**
-   * Queues updates for the changes that merge() has listed, starting at change `first`. It takes only the changes that
-   * the engine has marked (CHANGE.update). `codec` holds the records that caused the changes. An alive message is
-   * encoded from the member's row. An accusation takes its accuser from the record that caused the change. Uses the
-   * section `in`. When an update does not fit, it evicts other entries if `mayEvict` is set, and stops otherwise.
-   * Returns the index of the first change that was not handled.
+   * Queues gossip updates for the changes that merge() has listed, starting at change `first`. It takes only the
+   * changes that the engine has marked (CHANGE.update). Returns the index of the first change that was not handled.
+   *
+   * An alive message is encoded from the member's row. An accusation also needs its accuser, which is read from the
+   * record in `codec` that caused the change. The messages are encoded in the section `in`. When an update does not fit
+   * into the queue, relay() evicts other entries if `mayEvict` is set, and stops otherwise.
    */
   relay(table: MemberTable, codec: PacketCodec, first: number, mayEvict: boolean): number;
 
   /**
-   * Writes `count` packets into the section `out`, as the requests say: first the lead message, then
-   * broadcasts. Several messages become one compound of at most COMPOUND_PARTS_MAX parts. `userShare` (in
-   * 1/256) is the part of each packet that is reserved for the user lane when it has a message that fits;
-   * what one lane does not use, the other may. Entries that reach `transmitLimit` leave the queue, and their
-   * tokens are listed in `finished`. Returns the number of packets with length > 0.
+   * Writes `count` packets into the section `out`, one for each entry of the section `requests`. A packet starts with
+   * the request's own lead message, and is filled up with queued broadcasts. Several messages become one compound of at
+   * most COMPOUND_PARTS_MAX parts. Returns the number of packets with length > 0.
+   *
+   * `userShare` (in 1/256) is the part of each packet that is reserved for the user lane, if that lane has a message
+   * that fits. Each lane may use the space that the other leaves. Entries that reach `transmitLimit` leave the queue,
+   * and their tokens are listed in `finished`.
    */
   fill(count: number, transmitLimit: number, userShare: number): number;
 
@@ -361,9 +379,11 @@ export interface Digest extends Kernel {
   readonly slotsOffset: number;
 
   /**
-   * Hashes the first rows of a table of the same backend, by default all. The caller has set DIGEST.key and
-   * DIGEST.salt. Writes the items (by slot), DIGEST.sum and HEADER.live. Returns the number of items, or -1
-   * when the table has more rows than `capacity`.
+   * Hashes the first `rowsMax` rows of `table`, by default all. The table and this kernel must both be native or both
+   * be TypeScript. The caller must have set DIGEST.key and DIGEST.salt.
+   *
+   * Writes the items (indexed by slot), DIGEST.sum and HEADER.live. Returns the number of items, or -1 when the table
+   * has more rows than `capacity`.
    */
   hashTable(table: MemberTable, rowsMax?: number): number;
 
@@ -374,8 +394,9 @@ export interface Digest extends Kernel {
   rangeSums(bits: number): number;
 
   /**
-   * Writes a sketch of all items into `out` from `at`. It has `cells` cells of DIGEST_CELL_BYTES each (a multiple of 4,
-   * at most cellCapacity). Returns the end offset, or -(the length that `out` must have).
+   * Writes a sketch (an invertible Bloom lookup table) of all items into `out`, starting at `at`. The sketch has
+   * `cells` cells of DIGEST_CELL_BYTES each. `cells` must be a multiple of 4, and at most cellCapacity. Returns the end
+   * offset, or -(the length that `out` must have) when `out` is too small.
    */
   sketch(cells: number, out: Uint8Array, at: number): number;
 
@@ -387,9 +408,12 @@ export interface Digest extends Kernel {
   peel(cells: number, source: Uint8Array, at: number): number;
 
   /**
-   * Lists in `slots` all rows, dead ones included, whose name half is among the first `count` names, in order of slots.
-   * The names that match no row are moved to the front of `names`, without duplicates, and DIGEST.unmatched counts
-   * them. Returns the number of slots.
+   * Finds the rows for the first `count` entries of the section `names`, which are name halves of items. Writes the
+   * slots of all matching rows, dead ones included, into the section `slots` in ascending order. Returns the number of
+   * slots.
+   *
+   * The entries that match no row are moved to the front of `names`, without duplicates, and DIGEST.unmatched counts
+   * them.
    */
   match(count: number): number;
 }
@@ -408,18 +432,22 @@ export interface Delta extends Kernel {
   readonly outOffset: number;
 
   /**
-   * Encodes the rows slots[first..first + count) of a table of the same backend into one block in the section
-   * `out`. The block has at most `budgetBytes` (at most blockBytes); DELTA.outLength is its length. Free rows
-   * are skipped. Returns the number of slots that are done, so that the caller can continue there. 0 means
-   * that not even one row fits.
+   * Encodes rows of `table` into one block in the section `out`, and stores the block's length in DELTA.outLength.
+   * Entries [first, first + count) of the section `slots` say which rows. Free rows are skipped. The table and this
+   * kernel must both be native or both be TypeScript.
+   *
+   * The block is limited to `budgetBytes`, which must not exceed blockBytes. Returns the number of slots that are done,
+   * so that the caller can continue after them. 0 means that not even one row fits.
    */
   encode(table: MemberTable, first: number, count: number, budgetBytes: number): number;
 
   /**
-   * Reads the block at [from, from + length) of the codec's inbox (relative) into the codec's records from 0
-   * on, in the form of indexState() (kind 6). Returns the number of records, or -REJECT; then no record is
-   * valid. `oversized` means that the block is too long, or that the codec needs more records or scratch: the
-   * head of the block says how much.
+   * Decodes one block from the codec's inbox. It has `length` bytes and begins at offset `from` of the inbox. The rows
+   * become the codec's records from index 0 on, in the same form as after indexState() (kind 6).
+   *
+   * Returns the number of records. On failure it returns -REJECT, and no record is valid. REJECT.oversized means that
+   * the block is too long, or that the codec needs more records or scratch. The head of the block says how much it
+   * needs.
    */
   decode(codec: PacketCodec, from: number, length: number): number;
 }
@@ -430,8 +458,9 @@ export interface Delta extends Kernel {
  */
 export interface MapRecords {
   /**
-   * Decodes the records that begin at `at`. Their sequence numbers and times are delta-encoded. Returns the offset
-   * after the last one, or -REJECT (truncated, malformed); then `fields` is undefined.
+   * Decodes `count` records of `message`, starting at `at`, into `fields`. In the message, their sequence numbers and
+   * times are delta-encoded. Returns the offset after the last record. On failure it returns -REJECT (truncated,
+   * malformed), and the content of `fields` is unspecified.
    */
   index(message: Uint8Array, at: number, count: number, fields: Int32Array): number;
   /**

@@ -361,10 +361,13 @@ export const QUEUE_ITEM = {
   stride: 24,
 } as const;
 /**
- * Three sections are plain u32 arrays. `finished` holds tokens. `order` holds a list of entry indices for each lane;
- * the list has at most 2 x capacity entries, and is sorted when a packet is filled. `index` is a hash table from key to
- * entry + 1, with linear probing. The search for a key begins at bucket (key x 0x9e3779b1 mod 2^32) >> (32 -
- * log2(indexBuckets)).
+ * Three sections of the queue's arena are plain u32 arrays:
+ *
+ * - `finished` holds the tokens of messages that have left the queue.
+ * - `order` holds a list of entry indices for each lane. A list has at most 2 x capacity entries, and is sorted when a
+ *   packet is filled.
+ * - `index` is a hash table from key to entry + 1, with linear probing. The search for a key begins at bucket
+ *   `(key x 0x9e3779b1 mod 2^32) >> (32 - log2(indexBuckets))`.
  */
 
 /**
@@ -384,8 +387,11 @@ export const DIGEST = {
   itemsOffset: 128,
 } as const;
 /**
- * The layout of an item: a u32 state half (0 = not compared) and a u32 name half (0 = free row). The other sections are
- * simpler. A range is a u64 sum, a name is a u32 name half, and a lookup entry is a u32 name with u32 flags.
+ * The layout of an item, which is the hash of one row (see Digest in contract.ts). It consists of a u32 state half and
+ * a u32 name half. A state half of 0 means that the row is not compared, and a name half of 0 that it is free.
+ *
+ * Three other sections need no layout constant. An entry of `ranges` is a u64 sum, an entry of `names` is a u32 name
+ * half, and an entry of `lookup` is a u32 name half followed by u32 flags.
  */
 export const DIGEST_ITEM = { state: 0, name: 4, stride: 8 } as const;
 /**

@@ -21,8 +21,8 @@ export function decodeRequestEvent(event: Uint8Array): RequestEvent {
 }
 
 /**
- * A progress event of `broadcast` or `topics` begins with this value, where a request event has its id. Its form is: 0
- * f64, done f64, size f64.
+ * Marks a progress event of the layers `broadcast` and `topics`. A request event begins with the request's id, and a
+ * progress event begins with this value instead: `PROGRESS_ID f64 | done f64 | size f64`.
  */
 export const PROGRESS_ID = 0;
 

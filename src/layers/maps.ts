@@ -20,9 +20,10 @@ export interface MapsCommands {
 
 /**
  * Carries the messages between the replicated maps of the members. The maps themselves are in the application's thread,
- * where they can be read without waiting. Messages are dropped until the command `open` says that there is a map. When
- * this member leads a slice of the ring, it forwards new records here, on the engine's thread, so that a blocked
- * program does not delay other members.
+ * where they can be read without waiting. Messages are dropped until the command `open` says that there is a map.
+ *
+ * Members are divided into groups called slices, and each slice has a leader that forwards new records to the rest. A
+ * leader does that in this layer, on the engine's thread, so that a blocked program does not delay other members.
  */
 export const maps: LayerKind<undefined> = {
   id: 1,

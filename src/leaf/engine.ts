@@ -368,8 +368,9 @@ export class LeafEngine {
   }
 
   #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {
-    // The sender has the boot id of our guide (see CoreLink.isGuide), so it is the same process under another address.
-    // If that address is a preferred one, keep the link as a regular one.
+    // A guide is a core member that we use only until we have found our preferred ones. If the sender has a guide's
+    // boot id, it is the same process, possibly at another address. If the sender's address is a preferred one, that
+    // guide is a preferred member after all, so keep its link as a regular one.
     const guide = this.#links.find(({ core, isGuide }) => isGuide && core === message.word(0));
     if (guide && this.#search.prefers(from, LINKS)) guide.isGuide = false;
     const attached = this.#links.map(({ core }) => core);
@@ -424,9 +425,12 @@ export class LeafEngine {
     for (const [requestId, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
-      // The member at this link may already have run the request, so mark the retry as a repeat. The exception is a
-      // guide (see CoreLink.isGuide) that we detach from on purpose. Such a guide has not failed, so its result is the
-      // same as the next core member's.
+      // The member at this link may already have run the request, so mark the retry as a repeat. If a repeated send()
+      // fails, #take() reports an unknown outcome, because the first attempt may have delivered the message.
+      //
+      // The mark is not needed when we release a guide, which is a seed that we used only to find our preferred core
+      // members. We release it once we have found them all (`#wanted` is 0). The guide has not failed, so the first
+      // attempt had the same outcome as the retry will have.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);

@@ -113,8 +113,9 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // This pulse may answer a heartbeat from before makeEager(), and the heartbeat with the eager flag may be lost. So
-    // send another heartbeat at once. Otherwise we might get no broadcasts until the next regular one.
+    // makeEager() asks for all broadcasts by setting a flag in our heartbeats. While `#outdated` > 0, this pulse may
+    // answer an earlier heartbeat without that flag, and the heartbeat with the flag may have been lost. So send
+    // another heartbeat at once. Otherwise we might get no broadcasts until the next regular one.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

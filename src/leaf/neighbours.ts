@@ -16,11 +16,9 @@ export const PEER = { partial: 64, cores: 65 } as const;
 
 /** Longest broadcast among leaves. It travels in one packet. */
 export const PAYLOAD_BYTES_MAX = 1200;
-/**
- * Rate limits for the lists of core members that leaves send each other: how many we send per second
- * (NOTICES_PER_SECOND), and how many we accept (ADVICE_PER_SECOND).
- */
+/** The maximum number of lists of core members that we send to other leaves per second. */
 export const NOTICES_PER_SECOND = 20;
+/** The maximum number of lists of core members that we accept from other leaves per second. */
 const ADVICE_PER_SECOND = 1;
 
 export interface NeighboursPort {

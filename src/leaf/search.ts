@@ -8,8 +8,8 @@ const ROUND_MS = 300;
 /** Core members that are asked in one round, at most. */
 const ROUND_MAX = 8;
 /**
- * A core member that has not answered for this long counts as silent, ms. The leaf does not wait that long before it
- * asks other core members.
+ * A core member that has not answered for this long counts as silent, ms. The leaf starts to ask other core members
+ * earlier, while it still waits for this one.
  */
 const TRIAL_MS = 5000;
 /** How many times a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */

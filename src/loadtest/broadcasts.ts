@@ -5,8 +5,8 @@ import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 /** The payload of broadcasts. It is incompressible, so that it appears unchanged in a packet and can be found there. */
 const TEXT = Buffer.from(Uint8Array.from({ length: 1000 }, (_, i) => (i * i * 7919) >> 3));
 /**
- * A packet that carries a broadcast is recognized by searching it for this end of the text, because the packet may also
- * contain membership updates.
+ * The last 16 bytes of a test broadcast's text. To recognize a packet that carries a broadcast, we search the whole
+ * packet for these bytes, because it may also contain membership updates.
  */
 const END = TEXT.subarray(-16);
 

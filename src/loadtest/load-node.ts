@@ -24,8 +24,8 @@ export interface LoadNode extends NodeView {
   /** When the engine has to be called, ms of this thread's clock. */
   dueMs: number;
   /**
-   * When the node is next checked by the Scheduler's timer wheel for urgent work, and by the one for periodic work.
-   * These times may be earlier than `dueMs`.
+   * The Scheduler has two timer wheels, one for urgent work and one for periodic work. These are the times at which
+   * each wheel next checks this node. They may be earlier than `dueMs`.
    */
   urgentMs: number;
   periodicMs: number;

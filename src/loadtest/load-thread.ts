@@ -73,11 +73,9 @@ export class LoadThread {
   readonly #broadcasts = new Broadcasts();
   #dropsBefore = 0;
   #sentBefore = 0;
-  /**
-   * `#received` counts the packets that the sockets have delivered to #receive(). `#receivedBefore` is the packet count
-   * at the last call of #fireTimers(), which uses the increase to judge whether the sockets are drained.
-   */
+  /** The number of packets that the sockets have delivered to #receive(). */
   #received = 0;
+  /** The packet count at the last call of #fireTimers(). If it has risen little since, the sockets count as drained. */
   #receivedBefore = 0;
   #pendingJoins: LoadNode[] = [];
   readonly #joinDone = new Map<LoadNode, { readonly request: number; readonly next: () => void }>();

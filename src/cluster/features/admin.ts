@@ -122,8 +122,9 @@ const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) =
 type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
 /**
- * Diagnostic requests for operators. The engines answer most of them, so a busy program does not matter; suspicionAt(),
- * mapNames() and the drains need the application thread of the member that is asked.
+ * Diagnostic requests for operators. Most are answered on the engine's thread of the member that is asked, so they work
+ * even when its program is busy. The exceptions are suspicionAt(), mapNames(), drain() and drainShards(), which need
+ * that member's application thread.
  */
 export class ClusterAdmin {
   readonly #call: Bridge['call'];
@@ -169,8 +170,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Reports when the members received an update from news() or rumor(). Queries all members that run hearsay, or `ask`
-   * random ones. No clocks are compared: each member reports the elapsed time.
+   * Reports when each member received an update. `update` is a value that news() or rumor() has returned. Queries all
+   * members that run hearsay, or `ask` random ones. The members' clocks need not agree, because each member reports how
+   * long ago it received the update.
    */
   async spread(update: News, options: AskOptions = {}): Promise<Spread> {
     const kind = KINDS_BACK[update?.kind];
@@ -191,9 +193,11 @@ export class ClusterAdmin {
   }
 
   /**
-   * Returns the latest suspicion of `suspect` as `member` saw it. If the report's only step is `failed`, then `member`
-   * learned of the failure from another member. The step's `by` names that member, so ask it next. Resolves with
-   * undefined when the member remembers none or does not answer.
+   * Asks `member` for its report on the latest suspicion of `suspect`. Resolves with undefined when `member` remembers
+   * no such suspicion or does not answer.
+   *
+   * If the report's only step is `failed`, then `member` only heard of the failure from another member. The step's `by`
+   * names that other member, so ask it next.
    */
   async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
     const name = targetArgument('suspect', suspect);

@@ -5,9 +5,12 @@ import { stopped } from '../bridge/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
 /**
- * Routes the program's ask() calls to named members. A request to one member travels on the link as
- * `about u8 | data`; the reply is `outcome u8 | data`. Requests to several members, and those that the link has not
- * accepted, are queued for the layer `messages`.
+ * Routes the program's ask() calls to named members. A request to a single member travels on the link to that member,
+ * which is a persistent connection (see MemberCalls). The request is `requestKind u8 | data`, and the reply is
+ * `outcome u8 | data`.
+ *
+ * A request to several members is queued for the layer `messages` instead. So is a request that could not be sent on
+ * the link.
  */
 export class AskRouter {
   readonly #links: MemberCalls;

@@ -6,9 +6,10 @@ import { basename, dirname, join } from 'node:path';
 const LEFT_OVER_MS = 600_000;
 
 /**
- * Writes a file completely or not at all. It first writes a temporary file. When everything is on disk, this replaces
- * the old file. So nobody finds half a file, even when the disk is full, the machine fails, or another process writes
- * the same file. Only the file's owner may read the file. Resolves with its length.
+ * Writes a file completely or not at all, and resolves with its length. Only the file's owner may read it.
+ *
+ * The data goes to a temporary file, which replaces the old file once everything is on disk. So nobody finds half a
+ * file, even when the disk is full, the machine fails, or another process writes the same file.
  */
 export async function writeAtomically(file: string, chunks: Iterable<Uint8Array>): Promise<number> {
   await removeLeftOvers(file);

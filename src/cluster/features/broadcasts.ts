@@ -28,9 +28,11 @@ interface Batch {
 
 /**
  * Collects a program's broadcasts on the program's thread, and passes them to the engine in batches. A batch is flushed
- * when it is full, when the options change, and when the turn of the event loop ends. The first broadcast of a turn is
- * normally sent at once, because the program may block its thread right afterwards. It is batched only if the last turn
- * that had broadcasts had more than one.
+ * when it is full, when a broadcast has different options, and when the turn of the event loop ends.
+ *
+ * The first broadcast of a turn is sent at once, because the program may block its thread right afterwards. During a
+ * burst, however, the first one is batched too. We assume a burst if the program made several broadcasts in the last
+ * turn in which it made any.
  */
 export class Broadcasts {
   readonly #clock: Clock;

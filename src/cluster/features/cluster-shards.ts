@@ -29,7 +29,8 @@ import { zoneNameOf } from './zone-name.ts';
 const HOSTS_MAP = 'hearsay.shards';
 /**
  * The options of HOSTS_MAP. The limits are low because its records are small. Anti-entropy runs often, because a member
- * that has missed a record sends its calls to the wrong host first until the next exchange.
+ * that has missed a record tries the wrong host first on its calls. That lasts until the next anti-entropy exchange
+ * delivers the record.
  */
 const MAP_OPTIONS: MapOptions = {
   gossipIntervalMs: 100,

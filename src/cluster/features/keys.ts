@@ -25,10 +25,14 @@ export class ClusterKeys {
   }
 
   /**
-   * Gives all members this key and removes their other keys. Change the key in the settings with which members start,
-   * too. `missing` lists the members that could not take the key: those that do not answer, have failed within the last
-   * day, or run memberlist or Serf. If there are any, all members keep the old key as well. Call rotate() again, on any
-   * member, to resume the rotation. Rejects with ERR_ENCRYPTION_OFF when this node sends or accepts plain messages.
+   * Gives all members this key and removes their other keys. You must also put the new key into the settings with which
+   * members start.
+   *
+   * The result's `missing` lists the members that could not take the key: those that do not answer, have failed within
+   * the last day, or run memberlist or Serf. If there are any, all members keep the old key as well. Call rotate()
+   * again, on any member, to resume the rotation.
+   *
+   * Rejects with ERR_ENCRYPTION_OFF when this node sends or accepts plain messages.
    */
   async rotate(next: Uint8Array | string, options: KeyChangeOptions = {}): Promise<KeyRotation> {
     return this.#call('rotateKeys', keyArgument(next), isForced(options));

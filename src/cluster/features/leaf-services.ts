@@ -11,8 +11,8 @@ export const LEAF_SERVICES_MAX = 16;
 /** Maximum number of services of all leaves together. It leaves room for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /**
- * The service names that a leaf may use. Only hearsay's agent may announce a name that does not match, because programs
- * written for Consul use such names.
+ * The pattern that a leaf's service names must match. hearsay's agent is the only one that may announce other names,
+ * because it serves programs written for Consul, which use names outside this pattern.
  */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 

@@ -211,10 +211,11 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write. The
-   * handler is called on every node that sees both values, and 'conflict' is emitted there too. By then the last writer
-   * has won. The handler's return value is used only on the node whose write lost: that node writes it in place of both
-   * values. If that node is gone, the last writer's value stays.
+   * Sets a handler for conflicts. A conflict arises when two nodes write the same key without knowing of each other's
+   * write. The later write wins first. Then every node that sees both values calls its handler and emits 'conflict'.
+   *
+   * The handler's return value is used only on the node whose write lost: that node writes it as the key's new value.
+   * If that node is gone, the value of the later write stays.
    */
   onConflict(handler: ConflictHandler | undefined): void {
     this.#handler = handler;
@@ -281,11 +282,14 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
 
   /**
    * Resolves when this node's replica is up to date after a start. That is the case once it has been compared with
-   * three other members, or with all members that share the map if there are fewer. The result is the number of members
-   * compared. A node that is alone resolves with 0 at once; use `requireJoin` to rule that out. Members that do not
-   * answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, with ERR_MAP_CLOSED
-   * when the map is closed in the meantime, and with ERR_MAP_INCOMPLETE when the last complete copy was lost in the
-   * middle of its transfer.
+   * three other members, or with all members that share the map if there are fewer. Members that do not answer are
+   * tried again or replaced by others.
+   *
+   * The result is the number of members compared. A node that is alone resolves with 0 at once; use `requireJoin` to
+   * rule that out.
+   *
+   * Rejects with ERR_ABORTED when `signal` aborts, and with ERR_MAP_CLOSED when the map is closed in the meantime.
+   * Rejects with ERR_MAP_INCOMPLETE when the last member with a complete copy was lost while it was sending that copy.
    */
   synced(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<number> {
     const { signal } = readOptions('map.synced()', options, { signal: AS_IS });
@@ -362,11 +366,13 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Adds the content of a snapshot; newer records stay, and deleted ones stay deleted. Best called right
-   * after map(), before the node has written anything. Then it compares the map with other members, for at
-   * most 5 s. Rejects with ERR_SNAPSHOT_INVALID when the file is damaged, belongs to another map or is from a
-   * newer version, and with ERR_MAP_LIMIT; then it changes nothing. Rejects with ERR_SNAPSHOT_FAILED when the
-   * file cannot be read.
+   * Merges a snapshot into the map. Records that are newer than the snapshot's are kept, and deleted ones stay deleted.
+   * After the merge, restore() compares the map with other members, for at most 5 s. It is best called right after
+   * map(), before the node has written anything.
+   *
+   * Rejects with ERR_SNAPSHOT_INVALID when the file is damaged, belongs to another map or is from a newer version, and
+   * with ERR_MAP_LIMIT. In both cases the map is unchanged. Rejects with ERR_SNAPSHOT_FAILED when the file cannot be
+   * read.
    */
   async restore(file: string): Promise<RestoreResult> {
     const release = this.#map.hold();

@@ -52,8 +52,11 @@ export class ClusterMaps {
   }
 
   /**
-   * Returns the map that a leaf asks for, once it is synchronized with other members. Returns undefined when neither
-   * our program nor another member has opened it: a leaf must not fill our memory with maps.
+   * Returns the map that a leaf asks for, once it is synchronized with other members. If necessary, the map is opened
+   * for the leaf.
+   *
+   * A leaf must not fill our memory with maps. So the result is undefined when neither our program nor another member
+   * uses this map, or when it would exceed the limit of LENT_MAX maps opened for leaves.
    */
   async lend(name: string): Promise<ClusterMap | undefined> {
     if (!this.#maps.has(name)) {
@@ -98,9 +101,11 @@ export class ClusterMaps {
   }
 
   /**
-   * Hands the maps over to other members, then calls `leave` with the remaining time. A handover that makes no progress
-   * is abandoned after at most half of the timeout. One that makes progress may take longer, and `leave` still gets at
-   * least half of the timeout.
+   * Hands the maps over to other members, then calls `leave` with the remaining time, but with at least half of
+   * `timeoutMs`.
+   *
+   * The handover continues for as long as it makes progress. It is abandoned when it has made none for
+   * HAND_OVER_IDLE_MS, or for half of `timeoutMs` if that is shorter.
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     const beganMs = this.#clock.now();

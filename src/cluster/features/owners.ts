@@ -11,8 +11,9 @@ export interface OwnersOptions {
   /** Only members with these tags: `{ role: 'cache' }`. Default: all. */
   readonly tag?: Tags | undefined;
   /**
-   * Only members that offer an instance of this service; draining instances do not count. The first owner is the member
-   * that runs the instance that `upstream(service).pick({ key })` chooses.
+   * Chooses the owners only among members that offer an instance of this service; draining instances do not count. The
+   * first owner is then consistent with `upstream(service).pick({ key })`: it is the member that runs the picked
+   * instance.
    */
   readonly service?: string | undefined;
   /** Number of members that are responsible for the key. Default 1. */

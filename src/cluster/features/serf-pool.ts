@@ -4,11 +4,9 @@ import type { GossipEvent } from '../../protocol/base/types.ts';
 import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
-/**
- * How many Serf agents we send a join or leave intent to: NOTIFIED_MAX per round for our own intent, and RELAYED for
- * another member's. Those agents gossip it further.
- */
+/** The number of Serf agents to which we send our own join or leave intent at a time. They gossip it further. */
 const NOTIFIED_MAX = 32;
+/** The number of Serf agents to which we send an intent about another member. They gossip it further. */
 const RELAYED = 3;
 /**
  * Maximum number of intents per second that we send in reaction to received messages. Intents above the limit are not
@@ -24,9 +22,11 @@ export const REFUSED =
   'the Serf pool refuses this node: its agents answer, but do not list it. Nomad admits only its own servers, and Consul no member whose tags name another `dc` or a taken `id`';
 
 /**
- * Takes part in Serf's join and leave intents (docs/interop.md). Serf ignores memberlist's difference between
- * a leave and a failure: a member has left only if a leave intent about it is newer than its last join
- * intent. "Agents" are the members that do not run hearsay.
+ * Sends and handles Serf's join and leave intents, the messages that announce a deliberate join or leave
+ * (docs/interop.md). They are needed because Serf ignores memberlist's difference between a leave and a failure. For
+ * Serf, a member has left only if a leave intent about it is newer than its last join intent.
+ *
+ * In this class, "agents" are the members that do not run hearsay.
  */
 export class SerfPool {
   readonly #port: Omit<RejoinPort, 'intervalMs'>;
@@ -106,8 +106,8 @@ export class SerfPool {
 
   /**
    * Finds out whether the pool has refused this node. An agent replies to a join before it decides whether to admit the
-   * node, so a refusal is visible only in the agent's later push/pull states. Resolves with false when such a state
-   * lists this node, or when no agent answers.
+   * node, so the reply does not tell. We therefore ask agents for their member lists (push/pull) a few more times.
+   * Resolves with false as soon as a list contains this node, and also when no agent answers.
    */
   isRefused(): Promise<boolean> {
     this.#asking ??= this.#ask().finally(() => {

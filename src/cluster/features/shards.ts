@@ -96,8 +96,10 @@ abstract class Owned {
 
   /**
    * Hands this host's shards to other hosts, and takes none afterwards. The member can still make calls.
-   * cluster.leave() does this first. The remaining shards are dropped when no other host is left, or after `timeoutMs`
-   * (0 = no limit). By default it gives up only when no shard has moved for 30 s.
+   * cluster.leave() does this first.
+   *
+   * Shards that have not moved are dropped when no other host is left, or after `timeoutMs` (0 = no limit). Without
+   * `timeoutMs`, they are dropped once no shard has moved for 30 s.
    */
   async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<Drained> {
     const given = optionsArgument(options, { timeoutMs: MS }).timeoutMs;

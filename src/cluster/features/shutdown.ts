@@ -70,8 +70,8 @@ export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number):
 export async function shutDown(plan: ShutdownPlan, clock: Clock, port: ShutdownPort): Promise<void> {
   const errors: unknown[] = [];
   const note = (error: unknown): void => void errors.push(error);
-  // Drain only this program's instances, whose key is exactly `name:port`. The others are announced for leaves: they
-  // run in other processes, which keep running.
+  // Drain only this program's instances, whose key is exactly `name:port`. This member announces the other instances on
+  // behalf of attached leaves. Those instances run in the leaves' processes, which keep running.
   const own = port.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
   await Promise.all([port.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
   await closeAll(clock, plan, note);

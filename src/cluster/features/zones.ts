@@ -75,9 +75,9 @@ interface Census {
 const ANSWERS_MAX = 100;
 
 /**
- * The census of each member list that members() has returned. It is derived from the list rather than updated by
- * events, because events arrive some time after the list has changed. In that gap, a node that has just joined would
- * know no other member and consider itself the oldest.
+ * Caches a Census for each array that members() has returned. A census is computed from that array rather than updated
+ * by events, because events arrive some time after the member list has changed. With events, a node that has just
+ * joined would briefly know no other member and consider itself the oldest.
  */
 const censuses = new WeakMap<readonly Member[], Census>();
 /** Caches each member's zone tags. This is safe because a Member stays the same object until the member changes. */
@@ -103,8 +103,9 @@ export function oldestOf(all: readonly Member[], options: OldestOptions): Member
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
   const { living, oldest } = censusOf(all);
-  // Build the cache key. A wanted tag value that is not a string has only two possible effects, so it becomes a
-  // boolean: undefined (true) selects members without the tag, and any other type (false) matches no member.
+  // Build the cache key. A tag value that is not a string is reduced to a boolean, because it has only two possible
+  // effects. The value undefined selects members without the tag, and becomes true. A value of any other type matches
+  // no member, and becomes false.
   const wanted = wantedTags(tag).map(([name, value]) => [
     name,
     typeof value === 'string' ? value : value === undefined,
@@ -135,8 +136,8 @@ export function metaArgument(meta: unknown, self: Member): Uint8Array {
 }
 
 /**
- * Adds this node's zone tags to its new tags. If the new tags name a zone, that zone replaces the current one. Throws
- * ERR_ARGUMENT_INVALID.
+ * Returns `tags` plus this node's zone tags, so that a node stays in its zone when it replaces its tags. If `tags`
+ * names a zone, that zone replaces the current one. Throws ERR_ARGUMENT_INVALID.
  */
 export function keepZone(tags: Tags, self: Member): Tags {
   const own = zoneOf(self.meta);

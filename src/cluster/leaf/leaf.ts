@@ -26,11 +26,9 @@ import { type LeafOptions, type LeafSettings, leafSettings } from './options.ts'
 import { LeafRegistry } from './registry.ts';
 import { encodeMixed, parseMixed, piecesOf } from './request.ts';
 
-/**
- * How long start() waits for a core member, ms. START_NAMED_MS applies instead when another leaf holds our name,
- * because that leaf may be gone soon.
- */
+/** How long start() waits for a core member, ms. */
 const START_MS = 5000;
+/** How long start() waits when another leaf holds our name, ms. It is longer because that leaf may be gone soon. */
 const START_NAMED_MS = 9000;
 /** After this time without a core member, the names of the seeds are resolved again, ms. */
 const RESOLVE_MS = 10_000;

@@ -119,8 +119,8 @@ export class LeafRegistration implements AsyncDisposable {
       await this.#ask(core, this.#isClosed ? { do: 'withdraw', service } : { do: 'offer', service, status, reason });
       known.sentVersion = version;
     } catch (error) {
-      // Any error but a timeout is a refusal, which is final for this version. After a timeout, `sentVersion` stays
-      // behind, so the request is repeated as long as that member is one of our core members.
+      // Any error but a timeout is a refusal, so mark this version as sent and do not try it again. After a timeout,
+      // leave `sentVersion` unchanged. renew() then repeats the request for as long as we are attached to `core`.
       if ((error as HearsayError).code !== 'ERR_TIMEOUT') {
         known.sentVersion = version;
         this.#problem = error;

@@ -9,8 +9,9 @@ import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/con
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
 /**
- * The first byte of a byte order mark. Buffer's decoding keeps such a mark, but textOf(), which decodes names
- * elsewhere, removes it. So a name that starts with this byte is decoded with textOf() here too.
+ * The first byte of a UTF-8 byte order mark. This file normally decodes names with Buffer, which keeps such a mark. All
+ * other code uses textOf(), which removes it. To get the same name everywhere, this file also uses textOf() for a name
+ * that starts with this byte.
  */
 const BOM_BYTE = 0xef;
 

@@ -10,8 +10,10 @@ const HELD = { times: 3, words: 4096 } as const;
 
 /**
  * Caches the latest MemberRow of each slot of the member table. Events and reads of the table share this cache, so each
- * row is created only once. A row keeps the whole array in which it arrived alive, so from time to time all rows are
- * compacted into a new array.
+ * row is created only once.
+ *
+ * Rows arrive in batches, and each row is a view of its batch's array. A single cached row therefore keeps that whole
+ * array from being garbage-collected. So from time to time all rows are compacted into one new array.
  */
 export class RowCache {
   readonly rows: (MemberRow | undefined)[] = [];
@@ -36,9 +38,9 @@ export class RowCache {
   }
 
   /**
-   * Stores the rows in `words`, which is a sequence of row copies (ROW_COPY). If the copies stand for member events,
-   * those events are also appended to `events`. An event's copy is not stored if a newer version of the row was already
-   * read from the table.
+   * Caches the rows that `words` contains, as a sequence of row copies (ROW_COPY). If `events` is given, each copy
+   * describes a member event, and that event is appended to `events`. Such a copy is not cached if a newer version of
+   * its row was already read from the table.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
     this.#takeRows(words, bytesOfCopies(words), events);

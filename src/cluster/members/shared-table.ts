@@ -94,7 +94,8 @@ export class SharedTableReader {
     };
     const bytes = bytesOf(name);
     // U+FFFD in a name may stand for bytes that were not valid UTF-8. Encoding the name would not restore those bytes,
-    // so a lookup in the index would miss. Skip this loop for such a name.
+    // so a lookup in the index would miss. For such a name, start at ATTEMPTS_MAX, which skips this loop and falls
+    // through to the linear search below.
     for (let attempt = name.includes('\ufffd') ? ATTEMPTS_MAX : 0; attempt < ATTEMPTS_MAX; attempt++) {
       const before = Atomics.load(table, SEQ);
       if (before & 1) continue;
@@ -150,10 +151,11 @@ export class SharedTableReader {
   }
 
   /**
-   * Checks that the sequence word is still `before`. It uses a read-modify-write that adds 0, because some CPUs could
-   * reorder the earlier reads of the rows after a plain load. The read-modify-write is ordered after those reads. It is
-   * also ordered before the engine's next change: the engine updates the word only with Atomics.add (fetch_add), so its
-   * next add observes ours.
+   * Checks that the sequence word is still `before`, which proves that the rows did not change while we read them.
+   *
+   * It reads the word with an atomic add of 0 instead of a load, because some CPUs could delay our reads of the rows
+   * until after a load. The add is ordered after those reads. It is also ordered before the engine's next change: the
+   * engine updates the word only with Atomics.add (fetch_add), so its next add observes ours.
    */
   #isUnchanged(before: number): boolean {
     return Atomics.add(this.#copier.table, SEQ, 0) === before;

@@ -21,9 +21,9 @@ const SHARED_MEMBERS = 1024;
 const INLINE_MEMBERS = 64;
 
 /**
- * Makes the kernels for one engine. With `shared`, other threads read the members, so the engine gets a full set of its
- * own that uses shared memory. Otherwise it gets its own table and queue, and shares the other kernels with the engines
- * of this thread.
+ * Makes the kernels for one engine. `shared` means that other threads read the engine's member table. The engine then
+ * gets all kernels for itself, and they use shared memory. Without `shared`, only the table and the queue are its own,
+ * and the other kernels are common to all engines of this thread (`ofThread`).
  */
 export function acquireKernels(
   settings: RuntimeSettings,

@@ -18,9 +18,10 @@ import { isSource } from '../seeds/prefixes.ts';
 /** Chooses a node's bind address, advertised address and name, when the program does not. */
 
 /**
- * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. A second
- * process therefore needs no settings, and usually gets the same port after a restart. With `usesV6`, a `bind` without
- * a host listens on IPv6 as well as IPv4.
+ * Returns the addresses that this node tries to bind, in order. Without `bind`, it tries the ports from 7946 upwards.
+ * So a second process on a machine needs no settings, and usually gets the same port after a restart.
+ *
+ * With `usesV6`, the wildcard address is "::", so the node listens on IPv6 as well as IPv4.
  */
 export function bindCandidates(bind: HostPort | undefined, isLocal: boolean, usesV6 = false): readonly HostPort[] {
   const wildcard = usesV6 ? '::' : '0.0.0.0';
@@ -72,8 +73,9 @@ export async function withAdvertisedIp(settings: RuntimeSettings): Promise<Runti
 }
 
 /**
- * The address that this node advertises: the option `advertise`, else the bound address. A node that is bound to all
- * addresses advertises `routed`, the source address of its route to the seeds, or else a guess.
+ * Returns the address that this node advertises: the option `advertise` if it is set, and otherwise the bound address.
+ * If the bound IP is a wildcard, `routed` replaces it, which is the IP from which this machine sends to the seeds.
+ * Without `routed`, the IP is guessed.
  */
 export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
   if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };

@@ -8,9 +8,9 @@ import { findSeeds } from './seeds.ts';
 const ANSWER_MS = 1000;
 
 /**
- * Asks the seeds on this machine whether their cluster has members outside of 127.0.0.1. A cluster of Serf agents has
- * such members, for example. This node then needs a non-loopback address too, and it has to choose that address before
- * it announces itself. Returns false when no seed answers.
+ * Asks the seeds on this machine whether their cluster has members with non-loopback addresses, as a cluster of Serf
+ * agents does. If so, this node needs a non-loopback address too. It must find that out before it announces itself.
+ * Returns false when no seed answers.
  */
 export async function knowsOtherMachines(settings: RuntimeSettings): Promise<boolean> {
   const { others, neighbours } = await findSeeds(settings.seeds, () => false);

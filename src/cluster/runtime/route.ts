@@ -24,8 +24,8 @@ export interface Route {
 const NO_ROUTE: Route = { ip: undefined, needsV6: false };
 
 /**
- * Finds the address from which this machine sends to its seeds. The first seed with a route decides, and IPv4 comes
- * before IPv6. Without `mayUseV6`, only IPv4 is tried.
+ * Finds the address from which this machine sends to its seeds. All seeds are tried concurrently, and the first route
+ * that is found wins. For each seed, IPv4 is tried before IPv6. Without `mayUseV6`, only IPv4 is tried.
  */
 export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean, lookUp?: SeedLookup): Promise<Route> {
   if (seeds.length === 0) return NO_ROUTE;

@@ -50,9 +50,12 @@ import { joinFailed } from './targets.ts';
 const JOIN_RETRY_MS = 250;
 
 /**
- * Links are handed to the program's thread only if `stallAfterMs` is at most this, ms. A blocked program writes no
- * keepalives on its links, and a peer tolerates the silence only after this node has announced the stall. With a larger
- * `stallAfterMs`, the peer could time out before that announcement, so the links stay on the engine's thread.
+ * The largest `stallAfterMs` with which links (persistent connections to other members) are handed to the program's
+ * thread, ms. With a larger value they stay on the engine's thread.
+ *
+ * The reason is that a blocked program writes no keepalives on its links. A peer tolerates that silence only once this
+ * node has announced the stall, which takes `stallAfterMs`. If that took longer than this limit, the peer could time
+ * out first.
  */
 const HANDOVER_STALL_MS_MAX = 2000;
 
@@ -286,10 +289,12 @@ export class NodeRuntime {
   }
 
   /**
-   * Collects the datagrams of a turn, so that one kernel call can handle them all. Inline engines share one codec, so
-   * each must handle its datagrams before another engine receives any. Only the batched socket guarantees that, because
-   * it delivers its whole batch before another socket runs. With any other socket, an inline engine handles each
-   * datagram at once.
+   * Collects the datagrams of a turn, so that one kernel call can handle them all.
+   *
+   * An inline engine (`#shared` is false) can do that only with the batched socket. Inline engines share one codec, so
+   * each must handle its datagrams before another engine receives any. The batched socket guarantees that, because it
+   * delivers its whole batch before another socket runs. With any other socket, an inline engine handles each datagram
+   * at once.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);
@@ -297,8 +302,9 @@ export class NodeRuntime {
   }
 
   /**
-   * Returns the HeartbeatOffload through which the socket handles heartbeats without the engine, if there is one. With
-   * the program's own transport, the driver polls a heartbeat table instead.
+   * Sets up the socket to handle heartbeats without the engine, and returns the HeartbeatOffload with which the engine
+   * controls that. Returns undefined when the program has supplied its own transport. NodeDriver then polls a heartbeat
+   * table of its own instead.
    */
   #keepHeartbeats(config: EngineConfig): HeartbeatOffload | undefined {
     if (this.#hooks.transport) return undefined;

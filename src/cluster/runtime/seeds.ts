@@ -6,10 +6,12 @@ import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
 
 /**
- * Finds the addresses of seeds. A host name gives all its A and AAAA records, because a headless service of an
- * orchestrator lists every member there. A seed without a port is tried at 7946 and at `ownPort`. If such a seed is on
- * this machine, the ports after 7946 are tried too, because additional processes on a machine bind to them. The process
- * on 7946 can then find the others again after a restart.
+ * Finds the addresses of seeds. A host name gives all its A and AAAA records, because an orchestrator's headless
+ * service has one record for each member.
+ *
+ * A seed without a port is tried at 7946 and at `ownPort`. If such a seed is on this machine, the ports after 7946 are
+ * tried too, because additional processes on a machine bind to them. So when the process on 7946 restarts, it finds
+ * those other processes again.
  */
 export async function findSeeds(
   seeds: readonly string[],

@@ -7,7 +7,8 @@ import { SEED_FUNCTION, splitSource } from './prefixes.ts';
 
 /**
  * Returns the present seeds, "host:port" each, for example from a cloud's API. It is called at the start and at each
- * retry. `signal` aborts after 10 s, and at stop(). A call that fails or takes longer counts as a seed that did not answer.
+ * retry. `signal` aborts after 10 s, and at stop(). A call that fails or takes longer than 10 s counts as a seed that
+ * did not answer.
  */
 export type SeedFunction = (options: {
   /** Aborts when the result is no longer awaited. */

@@ -1,5 +1,5 @@
-// This folder loads Node's modules at first use instead of importing them. It is part of the library's bundles, so an
-// import would load them in every program.
+// The files in this folder load Node's built-in modules at first use instead of importing them. These files are part of
+// the library's bundles, so an import would load those modules in every program.
 
 import { formatAddress, formatIp } from '../../util/address.ts';
 import { parseList } from '../../util/parse.ts';

@@ -1,8 +1,8 @@
 import { type FieldLayout, memberAt, spotOf } from './layout.ts';
 
 /**
- * Returns the member under the pointer, or -1. The members in `marks` are not alive, and are easier to hit: the pointer
- * may be up to `reach` pixels away from them.
+ * Returns the member under the pointer, or -1. `marks` lists the members that are not alive. They are made easier to
+ * hit: the pointer may be up to `reach` pixels away from them.
  */
 export function findMember(layout: FieldLayout, x: number, y: number, marks: readonly number[], reach: number): number {
   let best = -1;

@@ -142,8 +142,9 @@ function isNamed({ zone, service }: Group): boolean {
 }
 
 /**
- * The widths of the gutters for names. The text is not measured. Instead, each letter is assumed to take 8 pixels,
- * which is enough for most names; wider names are clipped.
+ * Returns the widths of the two gutters, which are the margins that hold the zone names and the service names. The text
+ * is not measured. Instead, each letter is assumed to take 8 pixels, which is enough for most names; wider names are
+ * clipped.
  */
 function guttersOf(groups: readonly Group[], hasRows: boolean): readonly [number, number] {
   const longest = (names: readonly string[]): number => Math.max(0, ...names.map(({ length }) => length));

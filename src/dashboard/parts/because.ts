@@ -9,9 +9,11 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
 }
 
 /**
- * Returns the member that told the agent of a death, if the agent saw nothing of the preceding suspicion. The reporter
- * is not necessarily the member that declared the death: an update that arrives through anti-entropy repair names only
- * its sender.
+ * Returns the member that told the agent of a death. Returns undefined if the agent itself saw any of the preceding
+ * suspicion.
+ *
+ * The returned member need not be the one that declared the death. If the update arrived through anti-entropy repair,
+ * the agent knows only who sent it.
  */
 export function reporter(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;

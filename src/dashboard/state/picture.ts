@@ -40,8 +40,8 @@ export class Picture {
   /** When the last of the snapshot's minutes ends. */
   readonly minutesTo: number;
   /**
-   * The event counts of each minute. A minute's key is the time at which it ends, counted in minutes from the time
-   * `minutesTo`. So the snapshot's minutes have the keys -59 to 0.
+   * The event counts of each minute. The key says how many minutes after `minutesTo` that minute ends. `minutesTo` is
+   * the time of the snapshot, so the snapshot's last hour has the keys -59 to 0, and later minutes have positive keys.
    */
   readonly minutes: Map<number, Minute>;
 

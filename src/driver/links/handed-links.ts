@@ -34,9 +34,9 @@ interface Handed {
 }
 
 /**
- * Runs request links on the program's thread. A request is answered by the remote program, not by its engine, so
- * routing it through both engines' threads would only add four thread hops to the round trip. Commands for all other
- * links are passed to the engine.
+ * Runs request links (LINK.requests) on the program's thread. Requests and replies travel between the programs of two
+ * members, and the engines have no part in them. Passing them through both engines' threads would only add four thread
+ * hops to the round trip. Commands for all other links are passed to the engine.
  */
 export class HandedLinks {
   readonly #port: HandedLinksPort;

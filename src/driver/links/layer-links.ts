@@ -17,8 +17,9 @@ import type { PeerLinks } from './peer-links.ts';
 const LINK_WAIT_MS = 100;
 
 /**
- * Carries the reliable messages of layers. A lone message gets a stream of its own, which takes one round trip less
- * than a new link and leaves nothing open. Further messages to the same member share a link.
+ * Carries the reliable messages of layers. An isolated message gets a one-off TCP stream, which takes one round trip
+ * less than opening a link (a persistent connection) and leaves nothing open. If more messages to the same member
+ * follow soon, they share a link.
  */
 export class LayerLinks {
   readonly #streams: NodeStreams;

@@ -7,8 +7,9 @@ import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
 
 /**
- * A renewal first probes only as many members as the quorum needs. If one does not confirm within this many ms, as
- * after a crash, all members are probed. Half of the lease is left by then.
+ * To renew a lease, we first probe only as many members as the quorum needs. If one of them does not confirm within
+ * this many ms, for example because it has crashed, we probe all members. Half of the lease's duration is still left at
+ * that point.
  */
 const RETRY_MS = 200;
 /** A timer may fire this much too early, ms. */
@@ -32,8 +33,9 @@ export class LeaseProbes {
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
   /**
-   * The program's clock minus ours. A LeaseRequest that arrives late makes this estimate too small. That is safe,
-   * because it only shortens a lease.
+   * The program's clock minus the engine's clock, estimated from the timestamps of LeaseRequests. A request that
+   * arrives late makes the estimate too small. That is safe, because the program then only sees its lease expire
+   * earlier.
    */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;

@@ -110,10 +110,11 @@ function blockBytes(length: number): number {
 }
 
 /**
- * Makes a larger arena with the same strings under the same ids. The new heap is compacted, so it has no free blocks.
- * Without compaction, a member could fill memory by growing its metadata step by step, which leaves free blocks of
- * sizes that are not needed again. The hash chains are rebuilt in ascending id order, so the newest id comes first, as
- * in a new interner.
+ * Makes a larger arena with the same strings under the same ids. The hash chains are rebuilt in ascending id order, so
+ * the newest id comes first, as in a new interner.
+ *
+ * The new heap is compacted, so it has no free blocks. Otherwise a member could fill our memory by growing its metadata
+ * step by step: each step leaves a free block of a size that is not needed again.
  */
 export function grownInternerArena(old: Arena, options: GrownInternerArenaOptions): Arena {
   const from = internerSections(old);

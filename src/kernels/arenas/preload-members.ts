@@ -6,10 +6,11 @@ import { grownMemberTableArena } from './member-table.ts';
 import { secondHash, stateHash } from './state-hash.ts';
 
 /**
- * Starts a simulation in which everybody knows everybody. Afterwards each table lists the local members of
- * all tables as alive, as if they had exchanged state and heard from each other. At the call each table must
- * hold only its own member, and all must share one interner. The rows are written once and copied, so ten
- * thousand tables of ten thousand rows take seconds.
+ * Prepares a simulation in which everybody knows everybody. Before the call, each table must hold only its own member,
+ * and all tables must share their interners. Afterwards each table lists all these members as alive, as if they had
+ * exchanged state and heard from each other.
+ *
+ * The rows are written once and then copied, so ten thousand tables of ten thousand rows take seconds.
  */
 export function preloadMembers(all: readonly EngineKernels[]): void {
   const groups = new Map<Interner, EngineKernels[]>();

@@ -6,10 +6,11 @@ import type { MemberTable } from '../contract.ts';
 import { ROW, TABLE } from '../layout.ts';
 
 /**
- * Returns a member's rank, which is a hash of its ring position. Members are divided into groups called slices, and
- * each slice has a leader that forwards updates to it. The highest bits of the rank select the slice, and the lowest
- * rank in a slice leads it. Ring neighbours have unrelated ranks, so a ring probe usually carries updates into another
- * slice.
+ * Returns a member's rank, which is a hash of its ring position. The rank divides the members into groups called
+ * slices: its highest bits select the slice. The member with the lowest rank in a slice is the leader, which forwards
+ * updates to the other members of that slice.
+ *
+ * Ring neighbours have unrelated ranks, so a probe to a ring neighbour usually carries updates into another slice.
  */
 export function sliceRank(position: number): number {
   return mixBits(position ^ 0x9e3779b9);

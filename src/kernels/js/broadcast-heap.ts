@@ -17,9 +17,9 @@ const NEWEST_BLOCK = QUEUE.newestBlock >> 2;
  *   | block | hole | block | block | hole | block | free ... |
  *     ^ oldestBlock                         ^ newest ^ heapTop
  *
- * When the end is reached, the blocks are moved together to close the holes. The caller keeps the sum of all
- * lengths at or below three quarters of the heap. So this always frees a quarter, which limits how often it
- * happens.
+ * When a new block does not fit at the end, the heap is compacted to close the holes. The caller keeps the sum of all
+ * lengths at or below three quarters of the heap. So a compaction always leaves at least a quarter of the heap free,
+ * which limits how often one is needed.
  */
 export class BroadcastHeap {
   #u8!: Uint8Array;

@@ -191,7 +191,8 @@ export class BroadcastLane {
       const length = u32[at + LENGTH] as number;
       if (length > free) {
         // This entry is too long. Skip to the first entry with the same transmit count (`tier`) that fits into `free`,
-        // or else to the next tier. The id of infinity sorts before every real entry of that length, so none is missed.
+        // or else to the next tier. Among entries of equal length, higher (newer) ids come first. So searching for the
+        // id Infinity misses no entry whose length is exactly `free`.
         const tier = u32[at + TRANSMITS] as number;
         position = this.#lowerBound(position + 1, count, tier, free, Number.POSITIVE_INFINITY);
         continue;
@@ -207,9 +208,11 @@ export class BroadcastLane {
   }
 
   /**
-   * Counts one transmission for the chosen entries and moves them towards the end of the order. Entries that reach the
-   * limit leave the lane and keep the state "taken". The chosen entries keep their relative order, because each of
-   * their counts rises by one. So one pass is enough, and the other entries are moved in blocks.
+   * Counts one transmission for each entry that choose() has taken, and moves it back to its new place in the lane's
+   * order. An entry that reaches `transmitLimit` leaves the lane instead, and stays in STATE_TAKEN.
+   *
+   * The chosen entries keep their relative order, because each of their counts rises by one. So one pass over the lane
+   * is enough, and it moves the other entries in blocks.
    */
   countTransmissions(transmitLimit: number): void {
     const taken = this.#takenCount;

@@ -36,13 +36,17 @@ const CHECKSUM_BYTES = 4;
  *   checksum u32 (lower half of XXH3-64 of the rest) | rows varint | bytes of names and addresses varint |
  *   five column lengths | columns
  *
- * The five columns are: (1) flags; (2) names, each as the length of the prefix shared with the previous name, then the
- * remaining bytes; (3) incarnations and capability flags; (4) addresses and ports; (5) strings, which hold the layers
- * (u32) with the versions, and the metadata. A string is written as 0 followed by the string itself, or as its
- * dictionary index plus one.
+ * The five columns are:
  *
- * A row that is not alive has only a name, a status and an incarnation. In version 2, an alive row with capability
- * flags may set flag 1, which means that its start time follows the capability flags.
+ *   1. flags (DELTA_FLAG);
+ *   2. names, each as the length of the prefix shared with the previous name, then the remaining bytes;
+ *   3. incarnations and capability flags;
+ *   4. addresses and ports;
+ *   5. strings. A row has up to two: one with its layers (u32) and versions, and one with its metadata. A string that
+ *      is in the block's dictionary is written as its index plus one. Any other is written as 0, then the string.
+ *
+ * A row that is not alive has only a name, a status and an incarnation. In version 2 of the format, an alive row with
+ * capability flags may set DELTA_FLAG.start, which means that its start time follows the capability flags.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';

@@ -217,9 +217,11 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
   }
 
   /**
-   * Calculates the four cells of an item, one in each quarter, as word offsets relative to the first cell. Returns the
-   * check value of the item. Two items with exactly the same cells cannot be separated, which is the usual reason why a
-   * small sketch fails to decode. Using four cells instead of three makes this rarer.
+   * Chooses the four cells of the sketch that hold an item, one in each quarter of the sketch. Stores them in
+   * `#positions`, as word offsets relative to the first cell. Returns the check value of the item.
+   *
+   * Two items with exactly the same cells cannot be separated, which is the usual reason why a small sketch fails to
+   * decode. Using four cells instead of three makes this rarer.
    */
   #place(state: number, name: number, quarter: number): number {
     const hash = this.#hash;
@@ -262,8 +264,9 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
   }
 
   /**
-   * Finds cells with a single item and removes this item from its other cells, until there are none left.
-   * Returns the number of items, or -1 when there are too many.
+   * Decodes the sketch. It repeatedly finds a cell that holds a single item, lists that item's name in `names`, and
+   * removes the item from all its cells. It stops when no such cell is left. Returns the number of items found, or -1
+   * when there are too many.
    */
   #peelAll(cells: number): number {
     const { u32 } = this;

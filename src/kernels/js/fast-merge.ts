@@ -11,8 +11,10 @@ const WATCHED = [TABLE.selfSlot, TABLE.successor, TABLE.predecessor, TABLE.leade
 
 /**
  * True when a datagram qualifies for merging without the engine. It must contain only alive messages, leaves and
- * confirmed deaths, and the journal must have space for all of them. Its sender must be a live member, and either our
- * slice leader or the origin of the first update.
+ * confirmed deaths, and the journal must have space for all of them.
+ *
+ * Its sender must be a live member with one of two roles. Either it leads our slice, which is the group of members to
+ * which it forwards updates (arenas/ring-search.ts). Or the datagram's first update originates from it.
  */
 export function isCommonDatagram(
   rows: MemberRows,

@@ -21,8 +21,9 @@ export class MemberRows {
   f64!: Float64Array;
   sections!: MemberTableSections;
   /**
-   * These three fields describe the current call, and are read when a change is recorded. With `isFastMerge`, changes
-   * go only to the journal, not to the list of changes (OUT).
+   * These three fields hold the context of the current call into the table, and are read when a change is recorded.
+   * `isFastMerge` is set during absorb(). Changes then go only to the journal, not to the list of changes (OUT).
+   * `accuser` is the name id of the accuser that the journal entry then records, or 0.
    */
   nowMs = 0;
   isFastMerge = false;
@@ -51,8 +52,9 @@ export class MemberRows {
   begin(): boolean {
     if ((Atomics.load(this.u32, SEQ) & 1) !== 0) return false;
     Atomics.add(this.u32, SEQ, 1);
-    // A load after the add makes the following plain stores wait. Atomics.add alone does not: on arm64
-    // another thread could see those stores before it sees the odd number, and copy half-written rows.
+    // This load is a memory barrier: it keeps the plain stores that follow from being reordered before the add.
+    // Atomics.add alone does not guarantee that. On arm64, another thread could then see those stores before it sees
+    // the odd counter, and copy half-written rows.
     return (Atomics.load(this.u32, SEQ) & 1) !== 0;
   }
 

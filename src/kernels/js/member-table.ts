@@ -313,8 +313,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      // Only a memberlist member (ext === 0) may move at any incarnation. A hearsay process at a new address must use a
-      // higher one than its predecessor. Otherwise a late accusation of the old process would apply to the new one.
+      // Only a memberlist member (ext === 0) may change its address without raising its incarnation. A hearsay process
+      // at a new address must use a higher incarnation than the previous process. Otherwise a late accusation of the
+      // old process would apply to the new one.
       if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
@@ -541,10 +542,12 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // A change of only the pause level (how long the member's process occasionally pauses) is not gossiped. Under
-    // overload all members announce pauses, and only their ring neighbours need the level, which they get from
-    // heartbeats. The exception is a member without the fast profile. Such a member never announces a level, so the
-    // level must be forged. We gossip it, so that the member learns of it and can refute it.
+    // The pause level says how long the member's process occasionally pauses. If nothing else has changed, do not
+    // gossip it: under overload all members announce pauses, and only their ring neighbours need the level, which they
+    // get from heartbeats.
+    //
+    // This applies only to members with the fast profile (EXT.fast). Other members never announce a level, so theirs
+    // must be forged. We do gossip a forged level, so that the member learns of it and can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);

@@ -42,9 +42,11 @@ export const UPDATE_FLAG = {
 } as const;
 
 /**
- * Caps a received incarnation at LEAP_MAX above the known one, so that a member can still refute a forged update with a
- * huge incarnation. The cap has a cost: for a node that missed the forged update, the refutation is also more than
- * LEAP_MAX ahead, so that node must receive the refutation twice.
+ * Caps a received incarnation at LEAP_MAX above the known one. Without the cap, a forged update could use the largest
+ * incarnation, and the member could not refute it with a higher one.
+ *
+ * The cap has a cost for a node that missed the forged update. To that node the refutation is more than LEAP_MAX ahead,
+ * so it is capped too. The node reaches the member's real incarnation only when it receives the refutation again.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
   // Do not use Math.min() here. It would return a double, which makes the code that uses the result slower.
@@ -118,9 +120,9 @@ export function refutingIncarnation(ownIncarnation: number, accusedIncarnation: 
 }
 
 /**
- * True when the capability flags of an alive message replace the known ones. They must not come from an earlier
- * incarnation. They must also be the first flags that we see, or have a higher incarnation or a higher sequence (bits
- * 8..31).
+ * True when the capability flags of an alive message replace the known ones. Flags from an earlier incarnation never
+ * do. Otherwise they do if we know no flags yet, if their incarnation is higher, or if their sequence number (bits
+ * 8..31 of the flags) is higher.
  */
 export function extSupersedes(
   knownExt: number,

@@ -101,8 +101,9 @@ export class ProfileDraft {
   }
 
   /**
-   * Keeps the details that a forwarding member has left out: memberlist passes on no layers (`hasExt` is false), and
-   * older releases of hearsay pass on no start time.
+   * Fills in details that the draft lacks from the member's known profile, `profileId`. Details get lost when another
+   * member forwards the update: memberlist drops the layers (`hasExt` is then false), and older releases of hearsay
+   * drop the start time.
    */
   keepDetails(profileId: number, hasExt: boolean): void {
     const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;

@@ -70,8 +70,9 @@ ORDER[MESSAGE.nack] = [FIELD.seqNo];
 
 const KINDS = MESSAGE.nack + 1;
 /**
- * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the capability flags. Only the two kinds
- * that describe a member have layers and a start time.
+ * For each kind of message, a bit mask of its fields: bit f is set when that kind has the FIELD with value f. Every
+ * kind except `compress` has capability flags. Only `alive` and `pushPull`, which describe a member, have layers and a
+ * start time.
  */
 const FIELDS_OF = new Uint32Array(KINDS);
 for (let kind = 0; kind < KINDS; kind++) {

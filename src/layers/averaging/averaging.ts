@@ -127,8 +127,9 @@ class Averagings implements Layer {
   /** Takes part in an averaging of another member, unless there are too many. */
   #join(nowMs: number, key: string, { id, cycles }: Average, from: MemberRef): Averaging | undefined {
     if (this.#count((one) => one.answer === undefined) >= JOINED_MAX) {
-      // Over the limit, the run with the highest id loses. All members apply this rule, so the runs with the lowest ids
-      // keep all their members and succeed.
+      // We are at the limit, so give up the averaging with the highest id: either the new one (`key`) or one that we
+      // have joined (`last`). All members apply this rule, so the averagings with the lowest ids keep all their members
+      // and succeed.
       const joined = [...this.#running].filter(([, one]) => one.answer === undefined).map(([other]) => other);
       const last = joined.sort().at(-1) as string;
       if (last < key) {

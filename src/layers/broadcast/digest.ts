@@ -8,7 +8,10 @@ import { PARTS_MAX } from './windows.ts';
  * A digest lists the messages that a member has received in the last few seconds. It travels on the acks to probes, and
  * has one entry for each sender:
  *
- *   boot id u32 | count of the last message u32 | how many before it u8 | age of the oldest u8, 0.1 s
+ *   boot id u32 | counter u32 | earlier u8 | age u8
+ *
+ * The boot id and the counter form the id of the sender's last message (id.ts). `earlier` says how many consecutive
+ * messages before that one were also received. `age` is that of the oldest of these messages, in units of 0.1 s.
  */
 const ENTRY_BYTES = 10;
 /** The maximum number of senders in a digest. Those with the latest messages are kept. */

@@ -23,8 +23,8 @@ const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A living member gets at least this many attempts before it counts as silent. A dead member gets only one. */
 const ATTEMPTS_MIN = 4;
 /**
- * A member first acknowledges a message, and later reports how many members it has reached. If no report arrives within
- * this many ack timeouts, we request it, and double the timeout with each request.
+ * How long we wait for a member's report after its ack, in ack timeouts. The report says how many members it has
+ * reached. If none arrives in time, we request it, and double this wait with each request.
  */
 const REPORT_WAIT_FACTOR = 1;
 /** A delegate (see Forwarder) is replaced after this many unanswered requests for its report. */
@@ -74,9 +74,10 @@ export interface ForwarderParts {
 }
 
 /**
- * Does one member's work for one broadcast message. It divides its interval of members (interval.ts) into smaller ones.
- * In each of those, it sends the message to one member, the delegate, which forwards it to the rest. It then waits for
- * the delegate's ack and report. If they do not come, it picks another delegate in the same interval.
+ * Does this member's share of the work for one broadcast message. The member is responsible for an interval of members
+ * (interval.ts), and divides it into smaller intervals. In each of those, it sends the message to one member, the
+ * delegate, which forwards it to the rest of that interval. If the delegate's ack or report does not arrive, it picks
+ * another delegate in the same interval.
  */
 export class Forwarder {
   readonly id: string;
@@ -239,9 +240,9 @@ export class Forwarder {
   }
 
   /**
-   * Frees everything but the message and its result, once the work is done. A forwarder is kept for seconds, and the
-   * garbage collector would have to move whatever it refers to. A message sent over streams keeps its tasks, so that
-   * late answers still yield round-trip samples.
+   * Frees everything but the message and its result, once the work is done. This saves the garbage collector from
+   * moving those objects during the seconds for which a forwarder is kept. A message that was sent over streams
+   * (`isLong`) keeps its tasks, so that late answers still yield round-trip samples.
    */
   shrink(): void {
     this.#askers = this.#askers.filter(({ isReported }) => !isReported);
@@ -335,8 +336,9 @@ export class Forwarder {
     }
     const { places } = port.view;
     if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
-    // All our long messages use the same delegates, so that the links to them are reused. The parts of a message each
-    // get different delegates, to spread the load.
+    // The seed decides which delegates we choose. Long messages that are sent whole use our name, so they get the same
+    // delegates and reuse the links to them. All others, including each part of a split message, use their id, which
+    // spreads the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
     for (const i of inTurn(places, interval, seed)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
@@ -488,8 +490,8 @@ export class Forwarder {
   }
 
   /**
-   * Creates a task for each non-empty part of our interval, except the part that contains us. The interval's members
-   * are [first, last).
+   * Divides our interval of level `from` into intervals of the next level, and creates a task for each one that has
+   * members and does not contain us. [first, last) are the indexes in `places` of our interval's members.
    */
   #siblingTasks(places: Places, from: number, first: number, last: number): Task[] {
     const tasks: Task[] = [];

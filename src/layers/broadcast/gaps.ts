@@ -14,8 +14,8 @@ interface Repair {
   /** The member that last passed us a message of this sender. */
   source: MemberRef;
   /**
-   * The counter of the gap's last missing message, as of our last request. The pause between requests doubles while
-   * this value stays the same.
+   * The counter in the id of the gap's last missing message (id.ts), at the time of our previous request. If it is
+   * still the same at the next request, the repair has made no progress, and the pause between requests doubles.
    */
   before: number | undefined;
   pauseMs: number;

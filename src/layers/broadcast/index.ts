@@ -180,9 +180,11 @@ export class Broadcast implements Layer {
   #send(request: BroadcastRequest, answer: (result: BroadcastResult | Error | undefined) => void): void {
     const { data, leaf } = request;
     if (leaf) {
-      // A leaf that lost its core member repeats the message through another one. The message keeps its id, so each
-      // member still gets it once. Unlike our program's messages, a leaf's message is untrusted network input, so it is
-      // refused rather than queued when there is no space.
+      // A leaf that has lost its core member sends the message again through another core member. The message keeps its
+      // id, so each member still gets it once.
+      //
+      // When there is no space, our program's messages are queued. A leaf's message is refused instead, because it is
+      // untrusted network input.
       if (!this.#forwarders.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
       else
         this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>

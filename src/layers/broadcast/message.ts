@@ -6,25 +6,29 @@ import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
 
 /**
- * What members say in the layer `broadcast` (docs/internals/wire.md §16), all little-endian:
+ * The kinds of message in the layer `broadcast` (docs/internals/wire.md §16). All numbers are little-endian.
  *
  *   message  0 | id (8 bytes) | level | flags u8 | wait u16 | time u16 | count u8 | count x u32
  *              | place (6 bytes) if it has one | length of the origin's name u16 | origin's name | data
- *   level    its lower four bits; the others are the attempt
- *   place    count of the ordered message before it u32 | how much earlier that one was sent, ms u16
  *   ack      1 | id (8 bytes) | level
  *   report   2 | id (8 bytes) | level | delivered u32 | unconfirmed u32 | silent u32
  *              | count u8 | count x (length u16 | name) | combined answers
  *   request  3 | id (8 bytes) | level           "Have all reported to you?"
  *   want     4 | id (8 bytes) | level           "I lack this message"
  *
- * - The position of a member with a zone is the first 9 bits of the zone's hash (FNV-1a, mixed as for the ring),
- *   followed by the first 23 bits of its ring position.
- * - Parts, and all that does not fit in a packet, go by stream and are never compressed. The request whether a member
- *   has all parts has the message's id as its text.
- * - A batch (wire/batch.ts) is the data of a message with its flag. It goes only to members that announce MESSAGING_BIT.
- * - A requested message comes at level 12, which nobody forwards.
- * - A member without the layer gets a rumor with the same id, or a user message.
+ * TreeMessage explains the fields of a message. Its list of u32 holds the positions of members to avoid. Two fields
+ * have parts of their own:
+ *
+ *   level    one byte: the level in the lower four bits, and the attempt in the upper four
+ *   place    counter of the previous ordered message u32 | how much earlier that one was sent, ms u16
+ *
+ * - The position (interval.ts) of a member with a zone is the first 9 bits of the zone's hash (FNV-1a, mixed as for the
+ *   ring), followed by the first 23 bits of its ring position.
+ * - The parts of a long message, and anything else that does not fit in a packet, go by stream and are never
+ *   compressed. To ask whether members have all parts, the origin sends a request whose text is the message's id.
+ * - With FLAG_BATCH, the data is a batch (wire/batch.ts). It goes only to members that announce MESSAGING_BIT.
+ * - A message that is sent in reply to `want` has level 12, which tells the receiver not to forward it.
+ * - A member without this layer gets a rumor with the same id, or a user message.
  */
 export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as const;
 

@@ -5,8 +5,8 @@ import { AGO_MS_MAX, type Place } from './message.ts';
 /** A message waits this long for an earlier one of the same sender. */
 export const ORDER_MS = 5000;
 /**
- * A message waits only this long for an earlier one if the sender may not have known us yet when it sent that one, ms.
- * Such an earlier message may never come.
+ * A shorter limit on how long a message waits for its predecessor, ms. It applies when the predecessor was sent around
+ * the time of our join. The sender may not have known us then, so the predecessor may never come.
  */
 export const JOIN_ORDER_MS = 1000;
 /** The maximum number of messages that wait at the same time, and their maximum total size in bytes. */
@@ -109,8 +109,8 @@ export class OrderedReceiver {
     this.#waiting.add(one);
     this.#bytes += bytes;
     this.#passReady(bootId);
-    // Do not wait for a predecessor that was sent long ago, or before this node started: it will not arrive any more.
-    // `nowMs` counts from our start, so `agoMs > nowMs` means the latter.
+    // Do not wait for a predecessor that will not arrive any more. That is the case if it was sent long ago
+    // (`agoMs > ORDER_MS`), or before this node started (`agoMs > nowMs`, because `nowMs` counts from our start).
     if (agoMs > ORDER_MS || (last === undefined && agoMs > nowMs)) this.#stopWaiting(one);
     while (this.#waiting.size > ORDERED_MAX || this.#bytes > ORDERED_BYTES_MAX) this.#stopWaitingForOldest();
     return true;

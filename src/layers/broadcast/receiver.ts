@@ -45,8 +45,9 @@ export class Receiver {
   /** The requests that were passed to the program, by their numbers. */
   readonly #requests = new Map<number, Forwarder>();
   /**
-   * The requests that ask whether a long message has arrived, while that message is still incomplete. Each value is the
-   * request's forwarder, keyed by the id of the long message.
+   * After the last part of a long message, its origin asks all members whether they have the whole message. This map
+   * holds those requests that we cannot answer yet, because parts are missing. The key is the id of the long message,
+   * and the value is the request's forwarder.
    */
   readonly #awaited = new Map<string, Forwarder>();
   #asked: RecentIds | undefined;

@@ -34,8 +34,8 @@ export class Silence {
   }
 
   /**
-   * Returns how long to wait for the ack to a message sent at `sentMs`, as a deadline. A member that was just reported
-   * as silent gets no new grace period, so that a dead member delays a burst of messages only once.
+   * Returns the time until which we wait for the ack to a message that was sent at `sentMs`. A member that was just
+   * reported as silent gets no new grace period, so that a dead member delays a burst of messages only once.
    */
   graceUntilMs(member: MemberRef, sentMs: number): number {
     const hadGrace = sentMs - (this.#reportedMs.get(member) ?? Number.NEGATIVE_INFINITY) < GRACE_MS;

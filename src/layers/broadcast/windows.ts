@@ -92,8 +92,8 @@ const SILENT_MS = 3500;
  * Congestion control for this member's messages that travel on streams. It adapts the window to how long the messages
  * take to reach all members.
  *
- * The ack timeout of these messages is twice the slowest recent transfer. Data is not retransmitted while its stream is
- * open or after it has completed.
+ * Two rules outside this class also keep the load down. The ack timeout of these messages is twice the slowest recent
+ * transfer (timeouts.ts). And data is not retransmitted while its stream is open or after that stream has completed.
  */
 export class StreamWindow {
   #limit = PARTS_FIRST * PART_BYTES;

@@ -16,8 +16,8 @@ export const COORDINATES_MAX = 16_384;
 /** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
 /**
- * Our coordinate counts as converged after only this many round trips if all members answer within NEAR_S, because
- * there are then no distances to learn.
+ * If all members answer within NEAR_S seconds, there are no distances to learn. Our coordinate then counts as converged
+ * early, after this many round trips.
  */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;

@@ -71,8 +71,11 @@ export interface LeavesCommands {
 /**
  * The layer with which a core member serves leaves, which are nodes that hold no member list (docs/leaves.md). A leaf
  * attaches to two core members. They relay broadcasts to it, and act on its behalf wherever the member list is needed.
- * The layer's commands are `send`, `find`, `count`, `answer`, `asker` and `gone`; `gone` answers when a session has
- * ended. A leaf's request reaches the program as an event: the request's number (f64), then the request.
+ *
+ * The layer's commands are `send`, `find`, `count`, `answer`, `asker` and `gone`. The command `gone` waits until a
+ * leaf's session has ended.
+ *
+ * A leaf's request reaches the program as an event: the request's number (f64), then the request.
  */
 export const leaves: LayerKind<LeavesOptions | undefined> = {
   id: LEAVES_LAYER,

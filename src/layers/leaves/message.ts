@@ -11,20 +11,24 @@ export const LEAVES_LAYER = 7;
  *
  *   kind u8 | number f64 | words u32 x n | bytes
  *
- *   hello     cookie  | bootId, attempt, away | name "I want to attach"; the cookie is 0 at first
- *   proof     cookie  | core            "Say that again with this cookie": it proves the address
+ * The table shows what each kind has in `number`, in `words` and in `bytes`:
+ *
+ *   hello     cookie  | bootId, attempt, away | name   "I want to attach"; the cookie is 0 at first
+ *   proof     cookie  | core                           "Say that again with this cookie": it proves the address
  *   welcome   session | position
  *   refused   bootId  | why
- *   heartbeat session | position, flags  every 2 s; the position is that of the last pulse
- *   pulse     session | position, ids    the ids of the next broadcasts, and the position of the last one
- *   gone      session                    "I do not know you"
+ *   heartbeat session | position, flags                every 2 s; the position is that of the last pulse
+ *   pulse     session | position, ids                  answers a heartbeat with the ids of the next broadcasts, and
+ *                                                      the position of the last of them
+ *   gone      session                                  "I do not know you"
  *   part      session | frame, index and count u16 each | bytes
  *   got       session | frame, index
  *   bye       session
  *
- * `bootId` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
- * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
- * has received. An id takes two words, and a part has at most 1,200 bytes.
+ * `bootId` is a random number that identifies the leaf's process, and `core` is the same for the core member's process.
+ * `attempt` is a random number for each attachment. `away` says for how many ms the leaf may have missed broadcasts. A
+ * position counts the broadcasts that the core member has received. An id takes two words, and a part has at most 1,200
+ * bytes.
  *
  * A hello without the right cookie is answered with the cookie, which depends on the leaf's address. Once a heartbeat
  * has asked for all broadcasts, the leaf gets them until the session ends. A heartbeat without that flag does not
@@ -96,8 +100,9 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
 }
 
 /**
- * Frames travel in parts and are delivered reliably (LeafChannel). Their first byte is one of these, the next four the
- * number of a request or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
+ * The types of frame. A frame is a message that LeafChannel splits into parts and delivers reliably. It begins with its
+ * type (one byte) and a request number (four bytes; 0 if there is none). The fields of that type follow. A text field
+ * has its length in front (u16), and a bytes field runs to the end of the frame.
  */
 export const FRAME = {
   /** A leaf's broadcast: id (two words) | data. */
@@ -167,8 +172,11 @@ export const SUBJECT = {
   /** Name of a leaf. The answer has the names of its core members. */
   find: 0,
   /**
-   * The fields are: an empty name | sender | receiver | id u32 | data.
-   * A message without an id has the fields: receiver | sender | data. The answer is a byte of DELIVERY.
+   * Asks a member to deliver a message to its program, or to a leaf that is attached to it. The answer is a byte of
+   * DELIVERY.
+   *
+   * The fields are `empty name | sender | receiver | id u32 | data`. The empty name distinguishes them from the older
+   * form without an id, which is `receiver | sender | data`.
    */
   deliver: 1,
 } as const;
@@ -176,8 +184,9 @@ export const SUBJECT = {
 /** The outcome of sending a message to one receiver. When several routes fail, the highest value is reported. */
 export const DELIVERY = {
   /**
-   * The reply of an older member that does not support message ids. It reads the leading empty name as the receiver,
-   * and reports that there is no such receiver.
+   * The reply of an older member that does not support message ids. Such a member takes the empty name at the start of
+   * a SUBJECT.deliver request for the receiver, and reports that there is no such receiver. We then repeat the request
+   * in the form without an id.
    */
   withoutIds: 0,
   arrived: 1,

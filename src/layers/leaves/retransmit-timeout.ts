@@ -11,9 +11,9 @@ export class RetransmitTimeout {
   #doubtfulMs = 0;
 
   /**
-   * Records a round-trip time, measured from the first transmission. After a retransmission, the sample is too long if
-   * the first transmission was lost. It therefore counts only if a second answer arrives, which proves that both
-   * transmissions got through.
+   * Records a round-trip time, measured from the first transmission. If the packet was retransmitted (`isRepeated`),
+   * the first transmission may have been lost, and then the sample is too long. So such a sample is set aside. It
+   * counts only when a second answer proves that both transmissions got through (see noteSecond()).
    */
   note(ms: number, isRepeated: boolean): void {
     if (isRepeated) this.#doubtfulMs = ms;

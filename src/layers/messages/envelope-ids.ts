@@ -12,8 +12,9 @@ export class EnvelopeIds {
   #previous = new Set<number>();
   #beganMs = 0;
   /**
-   * The ids of all envelopes since this time are remembered. An older envelope cannot be checked, and may be a replay.
-   * The initial value is 0, the start of this process on the engine's clock, because older envelopes were meant for a
+   * We remember the ids of all envelopes since this time. An older envelope cannot be checked, and may be a replay.
+   *
+   * The initial value 0 is the start of this process on the engine's clock. Envelopes from before that were meant for a
    * previous process of this node.
    */
   sinceMs = 0;

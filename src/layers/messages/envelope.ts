@@ -11,17 +11,21 @@ import { ByteWriter } from '../byte-writer.ts';
  *   data of a request  requestKind u8 | the sender's timeout u32 LE, ms | the request
  *   data of an answer  outcome u8: 0 answer, 1 error, 2 takes no such requests | the answer, or a text that says why
  *
- * By `requestKind`, a request is:
+ * `requestKind` says what the request is:
  *
- *   0  for the program
- *   1  keys: step u8 (0 accept, 1 encrypt with it, 2 forget all others) and a key; or 3 and the 8-byte fingerprint of a
- *      key to forget; or 4, answered with all fingerprints, the primary first. With a 1 after the 4, the answer goes
- *      on with 8 zero bytes and the failed members (length u16, name)
- *   2  `name:port` of a service's instance, answered with its problem
- *   3  the notice that the sender had declared the receiver dead
- *   4  an operator's, JSON both ways: {"what":"maps"} gives the names of the open maps, {"what":"suspicion","name"} the
- *      latest report about that member or null, {"what":"drain","service","undo"} the number of instances
- *   5  for the program, as a topic frame
+ *   0  A request for the program.
+ *   1  A request about keys. Its first byte is the step:
+ *        0, 1, 2  followed by a key: accept it (0), encrypt with it (1), or forget all others (2).
+ *        3        followed by an 8-byte fingerprint: forget that key.
+ *        4        list the fingerprints of all keys, the primary first. If a byte 1 follows the step, the answer goes
+ *                 on with 8 zero bytes and the failed members (length u16, name).
+ *   2  The `name:port` of a service's instance. The answer is the instance's problem.
+ *   3  The notice that the sender had declared the receiver dead.
+ *   4  An operator's request. Both the request and the answer are JSON:
+ *        {"what":"maps"}                    gives the names of the open maps.
+ *        {"what":"suspicion","name"}        gives the latest report about that member, or null.
+ *        {"what":"drain","service","undo"}  gives the number of instances.
+ *   5  A request for the program, as a topic frame.
  */
 export interface Envelope {
   readonly kind: number;

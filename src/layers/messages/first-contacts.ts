@@ -4,9 +4,10 @@ import type { MemberRef } from '../../protocol/layer.ts';
 const WAIT_MS = 1000;
 
 /**
- * Remembers which members have asked for our clock. A member holds our envelopes until we have answered that request
- * (replay protection, senders.ts). If a program sent an envelope and stopped its node at once, nobody would answer, and
- * the envelope would be lost. So send() over a stream waits here until the receiver has asked.
+ * Remembers which members have asked for our clock. For replay protection (senders.ts), a member that gets its first
+ * envelope from us asks for our clock, and holds the envelope until we have answered. If our program stopped its node
+ * right after sending, we would never answer, and the envelope would be lost. So a send() over a stream does not
+ * complete until the receiver has asked, or WAIT_MS has passed.
  */
 export class FirstContacts {
   readonly #known = new WeakSet<MemberRef>();

@@ -17,8 +17,9 @@ export const KEY_STEP = {
   /** Forget the key with the fingerprint that follows. */
   remove: 3,
   /**
-   * Answer with the fingerprints of all keys, the primary first. When a 1 follows, add a fingerprint of zeros
-   * and the names of failed members, each with its length (u16) in front.
+   * Asks for the fingerprints of all keys, the primary first. If the request has a byte 1 after this step, the answer
+   * also lists the failed members. It then continues with an all-zero fingerprint as a separator, and their names, each
+   * with its length (u16) in front.
    */
   list: 4,
 } as const;

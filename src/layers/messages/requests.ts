@@ -29,8 +29,9 @@ const STREAM_WEIGHT = 10;
 /** Retransmission interval of an unanswered request, ms. */
 const REPEAT_MS = 500;
 /**
- * Member changes are handled in one batch after this delay, ms. The delay also leaves time for the answer of a member
- * that leaves in response to the request.
+ * When members fail or leave, requests stop waiting for their answers after this delay, ms. The delay lets us handle
+ * many member changes in one batch. It also leaves time for the answer of a member that leaves in response to the
+ * request.
  */
 const GONE_MS = 50;
 /** Longer data is sent over a stream. */

@@ -116,9 +116,9 @@ export class Senders {
     const sentMs = envelope.sentMs + sender.offsetMs;
     if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - ENVELOPE_AGE_MAX_MS, this.#ids.sinceMs))
       return false;
-    // If the envelope seems to have arrived before it was sent, our offset to the sender's clock is wrong, so correct
-    // it. Either the sender's answer with its clock was longer in transit than this envelope, or one of the clocks is
-    // slightly fast.
+    // If the envelope seems to have arrived before it was sent, `offsetMs` is wrong, so correct it. That offset comes
+    // from the sender's answer to our clock request. Either that answer was in transit for longer than this envelope,
+    // or one of the two clocks runs slightly fast.
     if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
     return true;
   }

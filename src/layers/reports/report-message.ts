@@ -12,8 +12,9 @@ import { ByteWriter } from '../byte-writer.ts';
  * `time` is what the asker's clock said when it sent the request. The answer repeats it, so the round trip is known
  * even when the request was sent twice. A member gossips a rumor when it first receives it.
  *
- * The two sums over the living members are the sum of their ring positions, and the sum of the hashes of these
- * positions. An answer of `ffffffff` means that the member has not heard the update.
+ * For the subject `members`, the answer's first two u32 are a digest of the living members: the sum of their ring
+ * positions, and the sum of the hashes of these positions. For the other subjects, the first u32 says how long ago the
+ * member received the update, and `ffffffff` means that it has not received it.
  */
 export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 
@@ -45,8 +46,9 @@ export interface ReportAnswer {
   readonly id: number;
   readonly sentMs: number;
   /**
-   * For `members`: the two sums over the members' names, and how long the list has not changed, in ms. Otherwise: how
-   * long ago the update arrived, in ms.
+   * For the subject `members`, the first two values are the digest of the member list (see REPORT). The third says for
+   * how many ms that list has not changed. For the other subjects, the first value says how many ms ago the update
+   * arrived.
    */
   readonly values: readonly [number, number, number];
 }

@@ -28,9 +28,10 @@ export interface TopicsCommands extends BroadcastCommands {
 }
 
 /**
- * Broadcasts, and requests to all members, that have a topic (docs/internals/wire.md §20). It runs the protocol of the
- * layer `broadcast` under its own id. The tree therefore routes around members without topics, and they never see this
- * traffic. The command `has` returns whether a member supports topics.
+ * The layer that carries broadcasts with a topic, and requests with a topic to all members (docs/internals/wire.md
+ * §20). It runs the protocol of the layer `broadcast` under its own layer id. So its broadcast tree contains only
+ * members that support topics, and other members never see this traffic. The command `has` returns whether a member
+ * supports topics.
  */
 export const topics: LayerKind<ProgramQueue | undefined> = {
   id: 10,

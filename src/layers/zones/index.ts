@@ -46,10 +46,11 @@ export interface ZonesCommands {
 /**
  * Monitors the other zones (protocol §27). The relays of a zone, which are its three oldest members, exchange
  * heartbeats with the relays of other zones, and exchange member lists when the lists differ. All members of a zone are
- * told when another zone becomes unreachable. Only members that have a zone run this layer.
+ * told when another zone becomes unreachable ("lost"). Only members that have a zone run this layer.
  *
- * For statistics a member asks its three relays, sums their bytes, and takes the shortest round trip and lag. A new
- * member asks once, to learn which zones are lost.
+ * To get statistics about the other zones, a member asks the three relays of its own zone. It adds up their byte
+ * counts, and takes the shortest round trip and the shortest lag that they report. A member that has just joined also
+ * asks them once, to learn which zones are already lost.
  */
 export const zones: LayerKind<undefined> = {
   id: 6,

@@ -11,8 +11,11 @@ import { ByteWriter } from '../byte-writer.ts';
  *   ask       3                                  "How are the links to the other zones?"
  *   links     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  *
- * A heartbeat's digest has two sums over all living members: of the ring position, the incarnation, and the bits 1 and
- * 5 of the capability flags. Zone names are hashed with FNV-1a. Of two states of a zone, the higher link epoch wins.
+ * `request` and `answer` are the heartbeats between relays (see Heartbeat). Their digest consists of two sums over all
+ * living members. Each member adds a hash of its ring position, its incarnation, and its capability flags `stalled` and
+ * `state` (bits 1 and 5). `heard` lists zones by the hashes of their names. Zone names are hashed with FNV-1a.
+ *
+ * If two `state` messages are about the same zone, the one with the higher `linkEpoch` wins.
  */
 export const ZONE_MESSAGE = { request: 0, answer: 1, state: 2, ask: 3, links: 4 } as const;
 

@@ -6,8 +6,9 @@ const SILENT_MS = 3000;
 /** If the member lists of two zones differ for less than this time, we assume that an update is still in flight, ms. */
 const DIFFERENCE_MS = 1000;
 /**
- * After exchangeSoon(), a relay waits only its rank (0, 1 or 2) times this long before it exchanges lists, ms. This
- * replaces the wait that is based on DIFFERENCE_MS.
+ * The step between the waits of a zone's relays after exchangeSoon(), ms. When the member lists differ, a relay then
+ * waits `rank * HURRIED_MS` before it exchanges them, where its rank is 0, 1 or 2. The normal wait, which is based on
+ * DIFFERENCE_MS, is longer.
  */
 const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */

@@ -90,9 +90,10 @@ const ASKED_FACTOR = 2;
 /** After this many refused neighbour requests, we stop asking until the next shuffle. */
 const REFUSALS_MAX = 8;
 /**
- * Once the passive view is full, only this fraction of shuffles also goes to a contact or a lost neighbour. These extra
- * shuffles merge groups that are separated. The fraction is small because one success is enough, and because all
- * members may have the same contact, which must not be flooded.
+ * A shuffle can include an extra exchange with a contact (a member through which we joined) or with a lost neighbour.
+ * These exchanges merge groups that have become separated. Once the passive view is full, only this fraction of
+ * shuffles includes one. The fraction is small because one success is enough, and because all members may have the same
+ * contact, which must not be overloaded.
  */
 const OUTSIDE_SHARE = 0.1;
 /** Number of shuffle replies that we accept after a shuffle. An earlier reply may still be in flight. */

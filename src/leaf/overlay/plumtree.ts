@@ -184,9 +184,9 @@ export class Plumtree {
         // Sample the lateness only for payloads that we did not request. A requested one does not show when it would
         // have arrived by itself.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
-        // Shorten the tree only if we have not requested the message. Shortening prunes this link in favour of an
-        // announcer's. But a requested copy would then arrive as a duplicate and make us prune the announcer too, so we
-        // would lose both links.
+        // Shorten the tree only if we have not requested the message from an announcer. Shortening prunes this link and
+        // uses an announcer's link instead. If we had requested the message, the announcer's copy would still arrive,
+        // as a duplicate. A duplicate makes us prune the link on which it came, so we would lose both links.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);
       }
     }
