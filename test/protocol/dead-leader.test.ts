@@ -1,7 +1,6 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';
-import { RecentDeaths } from '../../src/protocol/fast/catch-up.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
@@ -49,13 +48,20 @@ it('one living leader is enough for all members to hear of all deaths, without g
   expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
 });
 
-it('a leader repeats the deaths of the last 20 s, and all of a failure that is still going on', () => {
-  const deaths = new RecentDeaths();
-  deaths.note(1000);
-  expect(deaths.sinceMs(60_000)).toBe(40_000);
-  for (let nowMs = 60_000; nowMs <= 100_000; nowMs += 500) deaths.note(nowMs);
-  expect(deaths.sinceMs(100_000)).toBe(58_000);
-  expect(deaths.sinceMs(103_000)).toBe(83_000);
+it('a new leader repeats the deaths of a minute ago, because an overloaded cluster may take that long', () => {
+  const { sim, names } = cluster(200, NO_GOSSIP);
+  const [leader, successor, follower] = names as [string, string, string];
+  for (const name of names.filter((_, i) => i > 50 && i % 5 === 0)) sim.crash(name);
+  sim.run(60_000);
+  let longest = 0;
+  sim.rule(({ from, to, lengthBytes }) => {
+    if (from === successor && to === follower) longest = Math.max(longest, lengthBytes);
+    return undefined;
+  });
+  sim.crash(leader);
+  sim.run(1500);
+  // A packet with the leader's death alone has under 100 bytes, and thirty compressed deaths have about 400.
+  expect(longest).toBeGreaterThan(250);
 });
 
 it('members gossip only a few deaths of a mass failure, and all hear of all although packets are lost', SWEEP, () => {

@@ -63,7 +63,6 @@ export class FastPath implements UrgentPath {
     this.leaders.update();
     if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
     if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs);
-    if (urgency === URGENCY.gonePassedOn && this.leaders.isLeader) this.#twoHop.deaths.note(nowMs);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
     const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));

@@ -1,9 +1,9 @@
-import { EXT } from '../../wire/constants.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
-import { CatchUp, RecentDeaths } from './catch-up.ts';
+import { CatchUp } from './catch-up.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**
@@ -37,7 +37,6 @@ type Audience = 'leaders' | 'slice' | 'replicas';
  * The packets are normal gossip packets; nothing on the wire says who leads.
  */
 export class TwoHop {
-  readonly deaths = new RecentDeaths();
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #leaders: SliceLeaders;
@@ -118,7 +117,10 @@ export class TwoHop {
    */
   #catchUp(nowMs: number): void {
     const next = this.#leaders.nextLeader();
-    if (next !== this.#nextLeader && this.#nextLeader >= 0) this.#nextCatchUp = this.#newCatchUp(nowMs);
+    // A leader that is only outranked has passed everything on. And its replacement may be back from a partition, and
+    // would take our old deaths of the members on its side for news.
+    const hasFailed = this.#nextLeader >= 0 && this.#context.members.status(this.#nextLeader) > STATUS.suspect;
+    if (hasFailed) this.#nextCatchUp = this.#newCatchUp(nowMs);
     this.#nextLeader = next;
     if (this.#sliceCatchUp?.send(this.#leaders.followers())) this.#sliceCatchUp = undefined;
     if (this.#nextCatchUp?.send(next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
@@ -126,7 +128,7 @@ export class TwoHop {
   }
 
   #newCatchUp(nowMs: number): CatchUp {
-    return new CatchUp(this.#context, this.#outbox, this.deaths.sinceMs(nowMs));
+    return new CatchUp(this.#context, this.#outbox, nowMs);
   }
 
   #slotsOf(audience: Audience): number[] {
