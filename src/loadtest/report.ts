@@ -25,11 +25,9 @@ export interface LoadTestReport {
   /** Time until every node had the refutations of false suspicions, ms; undefined in other scenarios. */
   readonly refutedMs?: number | undefined;
   readonly killed: number;
-  /**
-   * Detection times, in ms since the kill. `first` has one sample per killed node: its first dead declaration. `every`
-   * has one sample for each pair of a live observer and a killed node.
-   */
+  /** The time from the kill until the first dead declaration, ms. There is one sample per killed node. */
   readonly first: Quantiles | undefined;
+  /** The time from the kill until each dead declaration, ms. There is one sample per live observer and killed node. */
   readonly every: Quantiles | undefined;
   /** How many dead declarations were expected, and how many were made. */
   readonly verdictsExpected: number;
@@ -83,11 +81,9 @@ export interface BroadcastReport {
   readonly counted: number;
   /** The number of packets that carried the message, per delivery. */
   readonly copies: number;
-  /**
-   * Times since a broadcast was sent, ms. `arrivals` is the time until each delivery, and `known` the time until the
-   * sender got the delivery report.
-   */
+  /** The time from sending a broadcast until each of its deliveries, ms. */
   readonly arrivals: Quantiles | undefined;
+  /** The time from sending a broadcast until its sender got the delivery report, ms. */
   readonly known: Quantiles | undefined;
 }
 

@@ -69,18 +69,18 @@ const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
- * Maximum number of concurrent joins per thread. More would only queue up: each join needs turns of its own node, and
- * most also wait for the single seed node.
+ * Maximum number of concurrent joins per thread. More joins would only wait: each needs CPU time on the joining node's
+ * thread, and most also need an answer from the single seed node.
  */
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
-/**
- * The rehearsal (see #rehearse()) kills extra nodes, the spares, in REHEARSAL_KILLS rounds. Each round kills one spare
- * per NODES_PER_SPARE regular nodes. A cluster with fewer nodes than that gets no spares, because there the dead spares
- * would make it harder to reach the majority that confirms the next death.
- */
+/** The number of rounds in which the rehearsal (see #rehearse()) kills extra nodes, called spares. */
 const REHEARSAL_KILLS = 3;
+/**
+ * Each round kills one spare per this many regular nodes, rounded down. So a smaller cluster gets no spares. That is
+ * intended: confirming a death takes a majority of the cluster, and dead spares would make it harder to reach.
+ */
 const NODES_PER_SPARE = 150;
 const REHEARSAL_SETTLES = 2;
 const REHEARSAL_MS_MAX = 30_000;

@@ -6,11 +6,9 @@ import { Wheel } from './wheel.ts';
 
 /** Maximum number of packets that wait for a paused node. A socket's buffer holds about as many. */
 const PAUSED_PACKETS_MAX = 256;
-/**
- * Maximum number of node turns in one call of run(). When a slice leader forwards updates to its whole slice, its turn
- * counts as LEADER_TURNS more.
- */
+/** Maximum number of node turns in one call of run(). */
 const TURNS_MAX = 24;
+/** A turn in which a slice leader forwards updates to its whole slice counts as this many additional turns. */
 const LEADER_TURNS = 12;
 /**
  * Periodic work has the lowest priority. To keep it from starving, each call of run() gives one turn to periodic work

@@ -12,10 +12,12 @@ export function progressMemory(threads: number): Float64Array {
 }
 
 /**
- * Shares the progress of the threads of a load test, so that no timer fires while any thread still has older packets in
- * its socket. Otherwise a probe could time out while its ack waits behind the packets of thousands of other nodes,
- * which never happens on separate machines. Overload therefore makes timers late instead of looking like packet loss,
- * and that delay is included in all results. Times are ms of a shared clock.
+ * Lets the threads of a load test tell each other up to which time they have read their sockets. Times are ms of a
+ * shared clock.
+ *
+ * A timer is held back until every thread has read the packets that arrived before the timer was due. Otherwise a probe
+ * could time out while its ack waits behind the packets of thousands of other nodes, which never happens on separate
+ * machines. Overload therefore makes timers late instead of looking like packet loss. All results include that delay.
  */
 export class ThreadProgress {
   readonly #memory: Float64Array;

@@ -9,11 +9,9 @@ export const WHEEL_SPAN_MS = 4096;
 export class Wheel<T> {
   readonly #places: T[][] = Array.from({ length: WHEEL_SPAN_MS }, () => []);
   #size = 0;
-  /**
-   * `#atMs` is the wheel's current time; no entry is due before it. `#next` is the number of entries due at that time
-   * that pop() has already returned.
-   */
+  /** The wheel's current time. No entry is due before it. */
   #atMs: number;
+  /** The number of entries due at `#atMs` that pop() has already returned. */
   #next = 0;
 
   /** All times are integer ms that never go back. */

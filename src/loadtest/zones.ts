@@ -7,8 +7,8 @@ export function zoneOfNode(index: number, zones: number): string | undefined {
 }
 
 /**
- * The metadata of a node. A zone's relays are its oldest members. Here all nodes announce the same start time, so their
- * names break the tie.
+ * Returns the metadata of a node: its zone and a start time of 0. The start time normally selects a zone's relays,
+ * which are its oldest members. Here it is the same for all nodes, so the relays are selected by name.
  */
 export function metaOfNode(index: number, zones: number): Uint8Array | undefined {
   const zone = zoneOfNode(index, zones);

@@ -30,9 +30,10 @@ export function runJob({ backend, job }: PoolInput): PoolOutput {
 }
 
 /**
- * Decodes the answer to one of our requests on the calling thread, if the native backend can do that in about 10 ms.
+ * Decodes the answer to one of our requests without using the pool, if the native backend can do that in about 10 ms.
+ * Otherwise returns undefined, and the pool must do the job.
+ *
  * This keeps a join fast: the join waits for the answer, and starting the pool's thread would take about 200 ms.
- * Returns undefined when the pool must do the job.
  */
 export function openAnswer(backend: BackendName, job: OpenJob): OpenOutcome | undefined {
   return backend === 'native' && !job.acceptor ? openIfSmall(job, codersFor(backend), ANSWER_BYTES_MAX) : undefined;

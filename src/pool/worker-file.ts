@@ -2,8 +2,9 @@ import { existsSync, realpathSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /**
- * URL of the file from which hearsay's threads start, unless the option `workerFile` names another one. ''
- * when it is unknown: `import.meta` is empty after a bundler has turned the application into CommonJS.
+ * URL of the file from which hearsay's threads start, unless the option `workerFile` names another one. It is the empty
+ * string when the URL is unknown. That happens after a bundler has turned the application into CommonJS, where
+ * `import.meta` is empty.
  */
 export const WORKER_FILE: string = findWorkerFile();
 

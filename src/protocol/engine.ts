@@ -60,8 +60,8 @@ export class GossipEngine {
   #nextEvent = 0;
   #hasStarted = false;
   /**
-   * The capability flags in the standing ack; 0 = there is none. The standing ack is a pre-encoded ack with which the
-   * heartbeat offload answers pings without the engine.
+   * The capability flags in the standing ack, or 0 when there is no such ack. The standing ack is an ack that we encode
+   * in advance, so that the HeartbeatOffload can answer pings without the engine.
    */
   #ackExt = 0;
 
@@ -225,8 +225,8 @@ export class GossipEngine {
   // Commands
 
   /**
-   * Exchanges state with each address. The request is ok when one exchange worked. The detail is the number
-   * of exchanges that worked, or the error.
+   * Exchanges state with each address, and returns a request id. The 'done' event of the request is `ok` when at least
+   * one exchange succeeded. Its `detail` is the number of successful exchanges, or else the errors.
    */
   join(nowMs: number, addresses: readonly Address[]): number {
     this.#advance(nowMs);
@@ -258,7 +258,8 @@ export class GossipEngine {
 
   /**
    * Sends a payload to a member (by name) or to an address, in one packet or reliably over a stream. The request is
-   * done when that is handed over or written. Throws ERR_MEMBER_UNKNOWN and ERR_MESSAGE_TOO_LARGE.
+   * done when the packet has been handed to the driver, or the stream has been written. Throws ERR_MEMBER_UNKNOWN and
+   * ERR_MESSAGE_TOO_LARGE.
    */
   send(nowMs: number, to: string | Address, payload: Uint8Array, reliable: boolean): number {
     this.#advance(nowMs);
@@ -281,8 +282,8 @@ export class GossipEngine {
   }
 
   /**
-   * Measures one round trip. The detail of the result is its time in ms. The status of the member does not
-   * change. With `at` it asks that address, member or not. Throws ERR_MEMBER_UNKNOWN.
+   * Pings a member once, without changing its status. The `detail` of the request's 'done' event is the round trip in
+   * ms. With `at`, the ping goes to that address, and `name` need not be a member. Throws ERR_MEMBER_UNKNOWN.
    */
   ping(nowMs: number, name: string, at?: Address): number {
     this.#advance(nowMs);

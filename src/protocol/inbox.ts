@@ -231,9 +231,9 @@ export class Inbox {
   }
 
   /**
-   * Handles a sender whose alive message contradicts our row about it at the same incarnation. Such a sender has
-   * restarted, and the digests do not reveal that. So we send it our row, which it then refutes with a higher
-   * incarnation (protocol §19.22).
+   * Looks for senders whose alive message contradicts our row about them at the same incarnation (a "dispute"). Such a
+   * sender has restarted, which comparing digests does not reveal. So we send it our row, and it refutes that row with
+   * a higher incarnation (protocol §19.22).
    */
   #settleDisputes(start: number, end: number): void {
     const { members } = this.#context;
@@ -246,9 +246,10 @@ export class Inbox {
   }
 
   /**
-   * Resends a refutation to an accuser that has missed it. We recognize that case by an accusation at an outdated
-   * incarnation. The accused may be this node or another member. Gossip will not repeat the refutation, so without this
-   * the accuser would soon declare the member dead. `incarnation` is our own incarnation.
+   * Resends a refutation to an accuser that has missed it, as its accusation at an outdated incarnation shows. Gossip
+   * will not repeat the refutation, so the accuser would otherwise soon declare the accused dead.
+   *
+   * The accused may be this node or another member. In both cases, `incarnation` is this node's incarnation.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;

@@ -265,15 +265,19 @@ export interface LayerPort {
    */
   send(to: MemberRef, body: Uint8Array, options?: SendOptions): void;
   /**
-   * Sends a message to random members with this layer, a few in each gossip interval. It is sent often enough that it
-   * reaches all of them if each receiver passes it on (by calling gossip() itself). Then calls `done`. `isPlain`: send
-   * it as a user message of memberlist, which the programs on all members get.
+   * Sends a message to random members with this layer, a few in each gossip interval. The message reaches all such
+   * members if each receiver passes it on by calling gossip() itself. `done` is called when this member has sent it
+   * often enough.
+   *
+   * With `isPlain`, it is sent as a user message of memberlist instead, which the programs on all members get.
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Spreads a message in two hops. The member where it originates passes both bodies, and `firstHop` goes to
-   * the slice leaders. Each leader then calls this again without `firstHop`. `secondHop` goes to those members of the
-   * caller's slice that have maps. The origin sends `secondHop` only if it leads a slice itself.
+   * @internal Spreads a message in two hops: to the slice leaders (see SliceLeaders), and from each to its slice.
+   *
+   * The member where the message originates passes both bodies, and `firstHop` goes to the leaders. Each leader then
+   * calls this method without `firstHop`, and `secondHop` goes to those members of its slice that have replicated maps.
+   * The origin also sends `secondHop`, but only if it leads a slice itself.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   /**

@@ -254,9 +254,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
-      // A partition leaves us with the worst health score, at which the ring waits seconds for a heartbeat. An
-      // accusation that reaches us shows that any partition is over. So the fast profile resets the score to 1, which
-      // is the penalty for this one refutation.
+      // An accusation has reached us, so any partition is over. A partition leaves us with the worst health score, at
+      // which the ring waits seconds for a heartbeat. So the fast profile resets the score to 1, the usual penalty for
+      // one refutation. Other profiles just add that penalty.
       context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);

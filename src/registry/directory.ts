@@ -10,11 +10,9 @@ export interface RegistryMember {
   readonly address: Address;
   readonly status: Status;
   readonly stalled: boolean;
-  /**
-   * Both fields describe a dead member. `crashed` is true when the end of its process was observed. `isConfirmed` is
-   * true when the member that declared it dead could reach a majority.
-   */
+  /** For a dead member: true when the end of its process was observed. */
   readonly crashed?: boolean;
+  /** For a dead member: true when the member that declared it dead could reach a majority. */
   readonly isConfirmed?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */

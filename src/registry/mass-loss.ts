@@ -18,9 +18,8 @@ export interface MassLossOptions {
  */
 const MEMBERS_MIN = 10;
 /**
- * Applies when the lost members have a service in common. We then suspect our own network only if at least this many
- * members without that service are lost too. With fewer, a failure of the service explains the losses (see
- * #isOneService()).
+ * When many lost members run the same service, that service may have failed and not our network. We then suspect our
+ * network only if at least this many members without that service are lost too (see #isOneService()).
  */
 const OTHERS_MIN = 3;
 
@@ -66,11 +65,9 @@ export class MassLossGuard {
   #lookAt = 0;
   /** Cancels the timer that ends the protection. undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
-  /**
-   * `#isInDoubt` is true while the running IsolationCheck suggests that this node is cut off. `#isCutOff` is the result
-   * of the last completed check.
-   */
+  /** True while the running IsolationCheck suggests that this node is cut off. */
   #isInDoubt = false;
+  /** True when the last completed IsolationCheck found that this node is cut off. */
   #isCutOff = false;
   #isStopped = false;
 

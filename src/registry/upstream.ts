@@ -24,10 +24,13 @@ const NEAR_MS = 0.5;
 /** Options of `registry.upstream()`. */
 export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
   /**
-   * The load-balancing policy. 'round-robin': the instances take turns. 'two-choices': draws two instances and uses the
-   * one with fewer running calls of this process. This is better when calls take different times, and needs pick(),
-   * whose calls report their end. 'nearest': the nearest instances take turns, so calls stay in one data centre. All
-   * respect weights. Default 'round-robin'.
+   * The load-balancing policy. With 'round-robin', the instances take turns. With 'nearest', the nearest instances take
+   * turns, so calls stay in one data centre.
+   *
+   * 'two-choices' draws two instances, and uses the one to which this process has fewer running calls. This is better
+   * when calls take different times. It needs pick(), because only those calls report their end.
+   *
+   * All policies respect weights. Default 'round-robin'.
    */
   readonly pick?: (typeof PICKS)[number] | undefined;
   /** The scheme of url(). Default 'http'. */

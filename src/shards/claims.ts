@@ -115,16 +115,18 @@ export class Claims {
 
   /**
    * Answers the survey of another host, the claimant. The reply waits until this host's own list of hosts has been
-   * stable long enough. The claimant's wait alone is not enough: this host may have confirmed a departed host's lease
-   * more recently than the claimant did, so that lease may still be valid.
+   * stable for long enough that the lease of a departed host has expired.
+   *
+   * The claimant has waited in the same way, but that is not enough. This host may have confirmed the departed host's
+   * lease more recently than the claimant did, so that lease may still be valid.
    */
   async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
     const { clock, hosts } = this.#context;
     const { presence } = this.#port;
     const copies = this.#copies;
     presence.observe(generation);
-    // If this host's wait for a silent host (`takeoverMs`) is about to end, delay the reply until then. That is quicker
-    // than making the claimant survey again.
+    // The shards of a host that has gone silent may be claimed only after `takeoverMs`. If that wait is about to end
+    // here (`untilMs`), delay the reply until then. That is quicker than making the claimant survey again.
     const { untilMs } = this.takeover;
     const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
     if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);

@@ -74,8 +74,9 @@ export class Contacts {
       if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
-    // When a lease is overdue, send the engine a new request even if nothing has changed. The engine estimates our
-    // clock from the time in each request. A delayed request makes that estimate wrong, and a new one corrects it.
+    // When a lease is overdue, send the engine a new request even if nothing has changed. Each request carries our
+    // current time, from which the engine estimates our clock. If the last request was delayed, that estimate is wrong,
+    // and a new request corrects it.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

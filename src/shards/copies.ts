@@ -81,12 +81,11 @@ export class Copy {
   isStateLost = false;
   /** `gain` has just failed, and the retry is not due yet. */
   isResting = false;
-  /**
-   * `refusedBy` lists the hosts that have refused the copy. After a refusal, the copy may stay here for a backoff
-   * period: `isStaying` is true during that period, and `stays` counts the periods so that they can grow.
-   */
+  /** The hosts that have refused an offer of this copy. */
   refusedBy: readonly string[] = [];
+  /** True during the backoff period after a refusal, in which the copy stays here and is not offered. */
   isStaying = false;
+  /** The number of such backoff periods so far. It is used to make them grow. */
   stays = 0;
 
   constructor(id: number, epoch: Epoch, lineage: Lineage, state: Uint8Array | undefined) {
@@ -306,8 +305,10 @@ export class Copies {
 
   /**
    * Waits for the running calls of a shard that is being handed over. A running call may make nested calls to this
-   * shard, which must be admitted or it could never end (see Nesting). Nested calls can be recognized only if the outer
-   * call started after the handoff began. So the shard admits all calls until the older ones have ended, and afterwards
+   * shard. Those must be admitted, or the running call could never end (see Nesting).
+   *
+   * We can recognize a nested call only if its outer call started after the handoff began. So the wait has two steps.
+   * Until the calls from before the handoff (`untracked`) have ended, the shard admits all calls. Afterwards it admits
    * only nested calls.
    */
   async finishCalls(copy: Copy): Promise<void> {

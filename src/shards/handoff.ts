@@ -19,11 +19,12 @@ const STAY_MAX_MS = 60_000;
  * handoff can start, ms.
  */
 const SLOW_CALLS_MS = 250;
-/**
- * A drain gives up an offer when the receiver has been silent for SILENCE_MS. The time that the offered bytes would
- * take at SLOW_BYTES_PER_MS is added, so that a large state on a slow link is not mistaken for silence.
- */
+/** A drain gives up an offer when the receiver has been silent for this long, ms. */
 const SILENCE_MS = 5000;
+/**
+ * The time that the offered bytes would take at this rate is added to SILENCE_MS, so that a large state on a slow link
+ * is not mistaken for silence.
+ */
 const SLOW_BYTES_PER_MS = 1000;
 
 /** What handoffs need from their host. */
@@ -98,8 +99,10 @@ export class Handoffs {
   }
 
   /**
-   * Returns the receiver to which a copy should go, or undefined when it should stay. A handoff closes the copy, which
-   * makes it packed (serialized). So during a handoff, `isPacked` must say whether it was packed beforehand.
+   * Returns the receiver to which a copy should go, or undefined when it should stay.
+   *
+   * `isPacked` means that the copy is closed and its state serialized. A handoff packs the copy itself, so a caller in
+   * the middle of a handoff must pass whether the copy was packed before the handoff began.
    */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;

@@ -9,8 +9,8 @@ export interface Lineage {
   /** The generation in which it was created empty. */
   readonly origin: number;
   /**
-   * A version vector, newest first. For each generation in which this state has answered a call, it holds the last
-   * epoch in which the state did so.
+   * A version vector, newest first. It has one entry for each generation in which the copy has answered a call: the
+   * last epoch of that generation in which it answered one.
    */
   readonly answered: readonly Epoch[];
 }
@@ -73,9 +73,9 @@ export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
 }
 
 function contains(a: Lineage, b: Lineage): boolean {
-  // A lineage at its size limit has dropped its oldest generations. So if `a` is full, skip the entries of `b` that are
-  // older than `oldest`. The newest entry of `b` (i = 0) is always checked: if `a` contains that one, it once contained
-  // the older ones too.
+  // A lineage with LINEAGE_MAX entries may have dropped older generations. So if `a` is full, an entry of `b` from
+  // before the `oldest` generation in `a` counts as contained. The exception is the newest entry of `b` (i = 0), which
+  // is always checked. If `a` contains that entry, it once contained the older ones too.
   const oldest = a.answered[LINEAGE_MAX - 1]?.[0] ?? 0;
   return b.answered.every(
     ([generation, moves], i) =>

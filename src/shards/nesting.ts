@@ -15,9 +15,11 @@ export interface ScopeStorage {
 }
 
 /**
- * Recognizes nested calls: the calls that an `answer` makes while a handoff is waiting for it to end. A nested call
- * carries the start time of that handoff as its priority. A closing shard admits the call unless the shard's own
- * handoff is older. The older handoff therefore always proceeds, and two handoffs cannot deadlock.
+ * Recognizes nested calls: the calls that an `answer` callback makes while a handoff is waiting for it to end.
+ *
+ * A nested call carries the start time of that handoff as its priority. The called shard may be closing for a handoff
+ * of its own. It still admits the call, unless its own handoff is older. The older handoff therefore always proceeds,
+ * and two handoffs cannot deadlock.
  *
  * AsyncLocalStorage slows all promises of a process, so it is enabled only while such an `answer` runs.
  */

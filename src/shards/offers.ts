@@ -59,8 +59,8 @@ export class Offers {
     const copies = this.#copies;
     const presence = this.#presence;
     const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
-    // An offer that was made before the latest claim we know of may be stale. Its sender may have given the offer up,
-    // and that claim may have revived the sender's copy.
+    // An offer is late if it was made before the latest claim that we know of (see Claims). Its sender may have given
+    // the offer up since, and that claim may have made the sender serve its copy again.
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
     if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
@@ -90,8 +90,9 @@ export class Offers {
     const { id, epoch, lineage, isSuspended } = own;
     const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
     const { keepsOwn } = choice;
-    // An original that has answered no call (see isUncalledOriginal()) counts as a conflict only for a singleton, or if
-    // there is a `merge`. Otherwise it is dropped silently, because reporting it as lost would only be noise.
+    // One copy may be the older one (the original) and have answered no call, while the other has answered some. The
+    // original then loses. Treat that as a conflict only for a singleton, or if there is a `merge` callback. Otherwise
+    // drop the original silently, because reporting it as lost would only be noise.
     const savesOriginal =
       (copies.canMerge || this.#context.record.count === SINGLETON) &&
       (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));

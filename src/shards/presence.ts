@@ -20,9 +20,11 @@ const GENERATION_MS = 100;
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Derives a fencing token from an epoch. The token grows with each claim and each handoff (`moves`). Appending the
- * moves as further digits would exceed the safe integers. So the generation's low digits, which hold the claimant's
- * hash, are halved, and the moves are added in the range that this frees.
+ * Derives a fencing token from an epoch: a single number that grows with each claim and with each handoff (`moves`).
+ *
+ * Appending `moves` to the generation as further digits would exceed the safe integers. Instead we halve the
+ * generation's remainder modulo GENERATION_STEP, which is a hash of the claiming host. That frees at least half of the
+ * step, and `moves` is added in that space.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;

@@ -213,9 +213,9 @@ export class ShardHost {
   }
 
   /**
-   * Infers the storage of a host of an earlier release from its offer, because such hosts do not announce their
-   * storage. An offer carries a state only if its sender has no store. This host excludes itself if its own storage
-   * differs.
+   * Excludes this host if an offer shows that an older host uses different storage. This is needed only for senders
+   * that run an earlier release, because they do not announce their storage. We infer it from the offer, which carries
+   * a state only if its sender has no store.
    */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
@@ -257,9 +257,9 @@ export class ShardHost {
   }
 
   /**
-   * True for a stand-in: a copy that this host created empty while the shard's target was absent, and whose target is
-   * now back. The target probably has the original. So a stand-in answers no more calls, whose effects would conflict
-   * with the original.
+   * True for a stand-in. That is a copy that this host created empty while the shard's target (the host that should own
+   * it) was absent, if the target is now back. The target probably has the original. So a stand-in answers no more
+   * calls, because their effects would conflict with the original.
    *
    * There is one exception. With a store, calls cannot conflict, so the copy keeps answering while its handoff waits
    * for running calls. Those calls may need to make nested calls to it.

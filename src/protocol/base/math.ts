@@ -24,13 +24,14 @@ export function retransmitLimit(mult: number, n: number): number {
 }
 
 /**
- * How many times a member sends one membership update or user broadcast, in a table of n entries. This is memberlist's
- * number, raised where gossip could otherwise miss a member. If each of n members transmits ln n + c times, all are
- * reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c = 7 and no packet loss, about one
- * update in a thousand misses a member.
+ * How many times a member sends one membership update or user broadcast, in a table of n entries. This is the larger of
+ * memberlist's limit, retransmitLimit(), and ln n + 7.
  *
- * With the lan profile, the two numbers agree from about a hundred members on. In smaller clusters, memberlist leaves
- * missed members to the next push/pull, which may come half a minute later.
+ * If each of n members transmits ln n + c times, all are reached with probability exp(-exp(-c)) (Kermarrec, Massoulié,
+ * Ganesh 2003). With c = 7 and no packet loss, about one update in a thousand misses a member.
+ *
+ * With the lan profile, memberlist's limit is high enough from about a hundred members on. In smaller clusters,
+ * memberlist leaves missed members to the next push/pull, which may come half a minute later.
  */
 export function transmitLimit(mult: number, n: number): number {
   return Math.max(retransmitLimit(mult, n), Math.ceil(Math.log(Math.max(1, n)) + 7));
@@ -70,9 +71,10 @@ export function confirmationsWanted(suspicionMult: number, n: number): number {
 }
 
 /**
- * Remaining time of a suspicion that has run for `elapsedMs` and has `confirmations` of `wanted` (>= 1)
- * confirmations. Negative: overdue. It falls from max to min with the logarithm of the confirmations, so the
- * first ones have the largest effect (Lifeguard, LHA-Suspicion).
+ * Returns the remaining time of a suspicion that has run for `elapsedMs`. A negative result means that it is overdue.
+ *
+ * The total duration falls from `maxMs` to `minMs` as `confirmations` rises to `wanted` (>= 1). It falls
+ * logarithmically, so the first confirmations have the largest effect (Lifeguard, LHA-Suspicion).
  */
 export function remainingSuspicionMs(
   confirmations: number,

@@ -10,8 +10,8 @@ const STREAM_ACKS = 5;
 /** A reachable member is probed at least once in this many protocol periods, except in about 1 of 3,000 cases. */
 const UNPROBED_PERIODS = 8;
 /**
- * We wait for a probe for UNPROBED_PERIODS of our own protocol periods, but at least this long, ms. The minimum is
- * needed because other members may have longer periods than we do.
+ * The minimum time that we wait for another member to probe us, ms. The wait is normally UNPROBED_PERIODS of our own
+ * protocol periods, but other members may have longer periods than we do.
  */
 const UNPROBED_MS_MIN = 8000;
 

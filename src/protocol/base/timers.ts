@@ -76,11 +76,9 @@ export interface Timer {
   readonly token: number;
 }
 
-/**
- * A token identifies a timer. Its low bits hold the timer's place (the index of its row in Timers.#rows), and its high
- * bits hold a running number.
- */
+/** The maximum number of timers. A timer's "place" is the index of its row in Timers.#rows. */
 const PLACES_MAX = 2 ** 21;
+/** The limit of the running number in a token. A token identifies a timer: running number x PLACES_MAX + place. */
 const MADE_MAX = 2 ** 32;
 
 /**

@@ -4,9 +4,9 @@ import type { StreamAnswer } from './types.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Runs `work`, a generator that yields between turns of the event loop. With `mayDefer` it runs only until the next
- * yield, and the answer's `rest` resumes it. Otherwise it runs to its end. `advance` is called with the current time
- * before each resumption.
+ * Runs `work`, a generator that yields where it may pause for a turn of the event loop. Without `mayDefer`, it runs to
+ * its end. With `mayDefer`, it runs only until its next yield, and the returned answer has a function `rest` that
+ * resumes it. `advance` is called with the current time before each resumption.
  *
  * After a yield, `work` must read the time from Timers.nowMs, and must expect that other code has changed the content
  * of the shared kernels.

@@ -69,9 +69,9 @@ export class AccusationChecks {
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
     const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
-    // `extraMs` allows for the member's distance and its announced pauses. In a mass failure (another accused has just
-    // been silent), allow only for distance. The accuser has already waited out the pauses, and every member that
-    // forwards the declaration would wait for them again.
+    // `extraMs` allows for the member's distance and for the process pauses that it has announced. Omit the part for
+    // pauses in a mass failure, which we assume when another accused member has just failed to answer. The accuser has
+    // already waited out the pauses, and every member that forwards the declaration would wait for them again.
     return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
 
@@ -158,9 +158,11 @@ export class AccusationChecks {
   }
 
   /**
-   * Starts a majority poll if we are a relay, and the check is for a single credible accusation of a member in our
-   * zone. A won poll lets us forward the dead declaration as confirmed. Otherwise every member of the other zones would
-   * check it over the WAN.
+   * Starts a majority poll for a check, if we are a relay (a member that forwards updates to other zones). The check
+   * must cover a single accusation, which is credible and concerns a member of our zone.
+   *
+   * If the poll is won, we can forward the dead declaration as confirmed. Otherwise every member of the other zones
+   * would check it over the WAN.
    */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;

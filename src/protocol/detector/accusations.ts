@@ -68,8 +68,8 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Check a reported death even if we already suspect the member. Our own suspicion may take long to expire,
-        // namely if the member looked spoofed when it began (see UnverifiedMembers).
+        // Check a reported death even if we already suspect the member, because our own suspicion may take long to
+        // expire. That happens if the member looked spoofed when the suspicion began (see UnverifiedMembers).
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');

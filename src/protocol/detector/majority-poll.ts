@@ -77,8 +77,9 @@ export class MajorityPoll {
   readonly #probers: Probers;
   readonly #half: number;
   /**
-   * The recent peak size of the cluster divided by the number of live members. Failed members must count as silent
-   * voters, but only live members can be polled. This factor scales the sample up to include the failed ones.
+   * The recent peak size of the cluster divided by the number of live members. Only live members can be polled, but
+   * failed members must count as silent voters. So `#lead` multiplies the number of asked probers by this factor, as if
+   * a proportional number of failed members had been asked too.
    */
   readonly #weight: number;
   /** The pings that we have asked the probers to send, in the order of the probers. */

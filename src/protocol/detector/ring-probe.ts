@@ -156,7 +156,8 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /**
    * True when this member may be one of several consecutive failed members on the ring, which we probe concurrently. We
-   * assume so when any running ring probe, including this one, has `isSkipped` set or is in the stage `repeated`.
+   * assume this when any running ring probe, including this one, already points to a failure. Either the ring has
+   * skipped that probe's member (`isSkipped`), or no indirect prober has answered that probe (stage `repeated`).
    */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');

@@ -20,10 +20,11 @@ const FORWARDED_MAX = 10;
 const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation: 0, distance: Infinity };
 
 /**
- * The ring of the members that announce EXT.fast (protocol §24). Every `ringIntervalMs` each sends its predecessor a
- * heartbeat, and a member that misses one probes its successor. So a death is noticed within one interval, whereas
- * SWIM's random probing needs 4.6 intervals at p99. If two members disagree about the ring order, the only cost is some
- * additional pings.
+ * The ring of the members that announce EXT.fast (protocol §24). Each member sends its predecessor a heartbeat every
+ * `ringIntervalMs`. When its successor's heartbeat does not arrive, a member probes that successor. So a death is
+ * noticed within one interval, whereas SWIM's random probing needs 4.6 intervals at p99.
+ *
+ * If two members disagree about the ring order, the only cost is some additional pings.
  */
 export class Ring {
   readonly heartbeats: Heartbeats;

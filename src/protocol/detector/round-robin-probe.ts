@@ -180,9 +180,11 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * True when the failed probe is probably our own fault. Members of the fast profile send nacks in time (protocol
-   * §24.2). When no nack comes but other packets do, our own packets are probably being lost. A node that receives
-   * nothing is cut off, and accuses as in SWIM.
+   * True when the failed probe is probably our own fault. In the fast profile, indirect probers send their nacks before
+   * the probe ends (protocol §24.2). So if we receive other packets but no nack, our outgoing packets are probably
+   * being lost.
+   *
+   * A node that receives no packets at all is cut off. It gets false here, and suspects the member as in SWIM.
    */
   #isOurFault(nowMs: number): boolean {
     const { context } = this.port;

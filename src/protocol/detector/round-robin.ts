@@ -14,8 +14,8 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
 /**
- * While nothing happens, this node is idle and skips most protocol periods (see ProbePace). Of the periods that it does
- * run, one in this many probes a random member.
+ * While nothing happens, this node is idle and skips most protocol periods (see ProbePace). It then probes a random
+ * member only once in this many of the remaining periods.
  */
 const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
@@ -100,8 +100,11 @@ export class RoundRobin {
   }
 
   /**
-   * Runs an idle period. The probe order advances as if no period had been skipped. Members that the ring does not
-   * watch, or whose ack a layer needs, are probed as usual and end the idle state.
+   * Runs one protocol period while this node is idle (see ProbePace). It steps through IDLE_PERIODS members of the
+   * probe order, to make up for the skipped periods, but usually does not probe them.
+   *
+   * A member needs its probe if the ring does not watch it, or if a layer wants its ack. Such a member is probed as
+   * usual, and the idle state ends.
    */
   #idle(nowMs: number): void {
     const { context, membership, pace } = this.#parts;
@@ -124,8 +127,8 @@ export class RoundRobin {
   }
 
   /**
-   * Probes members that we know only from others. It runs while most such members do not answer (see
-   * UnverifiedMembers), and so are left out of the round-robin order.
+   * Probes a few unverified members, which are members that we know only from others (see UnverifiedMembers). This is
+   * called while most of them do not answer, because the round-robin order then leaves them out.
    */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;

@@ -18,8 +18,8 @@ import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs
 import { type EventOf, SUSPICION } from './transitions.ts';
 
 /**
- * Flap damping makes suspicions last longer for a while, as is needed when a partition heals. It begins when many
- * members have recently refuted their death, and this is the minimum number of such members.
+ * Flap damping begins when many members have recently refuted their death, and never for fewer than this many. It makes
+ * suspicions last longer for a while, which is needed when a partition heals.
  */
 const RETURNS_MIN = 3;
 
@@ -204,8 +204,9 @@ export class Suspicions implements SuspicionTimers {
   }
 
   /**
-   * True when a refutation may be unread: after a pause of this process, timers fire before the socket is read. A
-   * suspicion is deferred once for that reason.
+   * True when the suspicion should be deferred, because a refutation may be waiting unread in the socket. That can
+   * happen after a pause of this process, when timers fire before the socket is read. A suspicion is deferred only once
+   * for this reason.
    */
   #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     const { config } = this.#context;

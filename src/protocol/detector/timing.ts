@@ -50,8 +50,8 @@ export const lateProbersMs = (config: Config, lateMs: number): number =>
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
 /**
- * How long we keep pinging a member that the indirect probers do not reach either. The suspicion that follows is
- * shortened by the same time.
+ * The duration of a ring probe's stage `confirming`, in which we keep pinging a member that the indirect probers do not
+ * reach either. The suspicion that follows is shortened by this duration.
  */
 export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
@@ -68,8 +68,8 @@ export const corroboratedMs = (config: Config): number => config.fastSuspicionMs
 export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
 
 /**
- * How long a majority poll stays open after it is won. A prober sends its nack early, and may still forward an ack of
- * the accused afterwards.
+ * How long a majority poll stays open after it is won. A prober votes by sending a nack, and does so early. The accused
+ * may still answer that prober afterwards, and we must not miss the forwarded ack.
  */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
@@ -110,9 +110,12 @@ export const DAMPED_MS = 10_000;
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * How long we check an accusation of a ring member. In a mass failure no accuser wins its majority poll, so each member
- * that forwards a dead declaration checks it first, which delays it. To limit that delay, the check is short if a live
- * member has sent the declaration (`isCredible`) and another accused member has just failed to answer us.
+ * Returns how long we check an accusation of a ring member. The check is long if an accusation has recently proved
+ * wrong (`sinceAnswerMs`).
+ *
+ * It is short in a mass failure: when a live member has sent the dead declaration (`isCredible`), and another accused
+ * member has just failed to answer us (`sinceSilenceMs`). No accuser wins its majority poll in a mass failure. So each
+ * member checks a declaration before forwarding it, and longer checks would delay it at every hop.
  */
 export function ringCheckMs(
   config: Config,

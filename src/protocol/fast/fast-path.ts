@@ -124,8 +124,9 @@ export class FastPath implements UrgentPath {
   }
 
   /**
-   * True during a mass failure, provided that the gossip queue is short. Deaths are then also gossiped, because whole
-   * slices may have lost their leaders, and repair on the ring would be too slow.
+   * True during a mass failure, provided that the gossip queue is short. Deaths are then gossiped as well as sent
+   * through the slice leaders. The reason is that many leaders may be dead too, and RingRepair would be too slow to
+   * inform their slices.
    */
   #isMassFailure(nowMs: number): boolean {
     const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);

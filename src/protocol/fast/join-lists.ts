@@ -4,12 +4,12 @@ import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
-/**
- * A join list is sent to its receivers in a "round". A round begins once nobody has joined for this long, ms. On a busy
- * machine joins come in batches, so the wait grows to three times the longest gap between two joins, up to
- * QUIET_MS_MAX.
- */
+/** A join list is sent to its receivers in a "round". A round begins once nobody has joined for this long, ms. */
 const QUIET_MS = 400;
+/**
+ * On a busy machine joins come in batches. So the wait of QUIET_MS grows to three times the longest gap between two
+ * joins, up to this limit, ms.
+ */
 const QUIET_MS_MAX = 2000;
 /** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
@@ -21,8 +21,9 @@ const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join postpones the latest start of the next round by this much, ms. At hundreds of joins per second, a list is
- * outdated before its round ends, so the round's cost of one stream per member would be wasted.
+ * Each join extends the deadline for the next round (see ROUND_MS) by this much, ms. So rounds become rare at hundreds
+ * of joins per second. At that rate a list is outdated before its round ends, which wastes the round's cost of one
+ * stream per member.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */

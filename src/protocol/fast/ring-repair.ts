@@ -101,8 +101,9 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // The successor's heartbeat shows a change only after SETTLE_MS. Wait twice as long before comparing, because a
-      // slice leader delays an update that closely follows another.
+      // Compare 2 x SETTLE_MS after our last change. The successor needs SETTLE_MS to show a change in its heartbeat.
+      // It may also learn of the change later than we did, because a slice leader delays an update that closely follows
+      // another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
@@ -153,8 +154,10 @@ export class RingRepair {
 
   /**
    * Waits for the first heartbeat of a new successor, and sends it our recent changes if none comes. A successor that
-   * sends us no heartbeat has missed the change that made us neighbours. Digest comparison may never repair that: if it
-   * has also missed the change of its own successor, nobody compares digests with it.
+   * sends us no heartbeat has missed the change that made us neighbours.
+   *
+   * Comparing digests may never repair this. The successor may also have missed that it has a new successor of its own,
+   * and then nobody compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -198,10 +201,11 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Do not exchange state in a mixed cluster (see SliceLeaders.isMixed), where the missing updates may still arrive
-    // by gossip. Do not exchange it while our table is flooded with spoofed members either, because that would spread
-    // them. But ignore the flood if we have refuted an accusation since the last exchange: we may have been
-    // partitioned, which makes real members look spoofed too.
+    // Do not exchange state in a mixed cluster (see SliceLeaders.isMixed), where gossip may still bring the updates.
+    //
+    // Do not exchange state while our table is flooded with spoofed members either (see UnverifiedMembers), because
+    // that would spread them. The exception is when we have refuted an accusation since the last exchange. We may then
+    // have been partitioned, which makes real members look spoofed too.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&
@@ -223,8 +227,8 @@ export class RingRepair {
     const { members, stats } = this.#context;
     const before = members.stateDigest;
     this.#refutations = stats.refutations;
-    // Allow the next exchange after UNSETTLED_MS, even if this one has not ended by then. If the peer fails meanwhile,
-    // this exchange ends only at its timeout.
+    // Allow the next exchange after UNSETTLED_MS, even if this one has not ended by then. Otherwise a peer that fails
+    // during this exchange would block further exchanges until this one times out.
     this.#list.exchangeMs = nowMs + UNSETTLED_MS;
     this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
       this.#list.pause(atMs, members.stateDigest !== before),
@@ -232,8 +236,10 @@ export class RingRepair {
   }
 
   /**
-   * Reports a differing checksum to the layers, which repair the state behind it. If the successor does not have that
-   * state at all, the layer compares it with another member after each change.
+   * Tells the layers that our checksum `id` differs from the successor's, so that they repair the state that it covers.
+   *
+   * If the successor has no such checksum (`isShared` is false), we report each change of our own checksum instead,
+   * with slot -1. The layer then compares its state with another member.
    */
   #repairShared(nowMs: number, id: number, mismatch: Mismatch): void {
     if (nowMs < mismatch.exchangeMs && !mismatch.hasChanged) return;

@@ -50,9 +50,11 @@ export class SliceLeaders {
   }
 
   /**
-   * True when more than a few members run another profile, and so get updates only by gossip. In such a mixed cluster,
-   * RingRepair does not exchange state, which is safe only while updates are gossiped. So this is false while
-   * `areAllRepaired` is true, because updates then depend on that repair and not on gossip.
+   * True when more than a few members run another profile, and so get updates only by gossip. RingRepair does not
+   * exchange state in such a mixed cluster, and relies on gossip to deliver missed updates.
+   *
+   * It is always false while `areAllRepaired` is true. Updates then depend on RingRepair instead of gossip, so its
+   * state exchanges must stay enabled.
    */
   get isMixed(): boolean {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;

@@ -49,9 +49,10 @@ export class Dissemination {
 
   /**
    * Passes on an alive message, or an alive entry of a push/pull, about `slot`. `change` is the change that the message
-   * caused in the table. The message is sent with the incarnation at which we accepted it, and with the newest
-   * capability flags that we know. If it is about our own name, it describes another process, so it keeps its own
-   * flags.
+   * caused in the table.
+   *
+   * The message is sent with the incarnation at which we accepted it, and with the newest capability flags that we
+   * know. A message about our own name describes another process, so it keeps the flags with which it arrived.
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
@@ -91,8 +92,8 @@ export class Dissemination {
   }
 
   /**
-   * Like relayAlive(), for a run of metadata changes that starts at the change `first`. Returns false when each update
-   * must be encoded separately.
+   * Like relayAlive(), for consecutive metadata changes in the table's list of changes. `first` is the index of the
+   * first change, and `slots` are their members. Returns false when the caller must encode each update separately.
    */
   relayRun(first: number, slots: Int32Array): boolean {
     const { kernels, unverified } = this.#context;
@@ -202,8 +203,9 @@ export class Dissemination {
   }
 
   /**
-   * True when an update is gossiped. An update from another zone is not gossiped if the ring repairs missed updates.
-   * Each such update arrives at several relays, and a backlog would build up if all of them gossiped it.
+   * True when an update is gossiped. That normally depends only on its `route`. The exception is an update from another
+   * zone, which is not gossiped if the ring repairs missed updates. Each such update arrives at several of our zone's
+   * relays (see Zones), and a backlog would build up if all of them gossiped it.
    */
   #isGossiped(slot: number, route: number): boolean {
     const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);

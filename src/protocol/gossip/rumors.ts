@@ -36,8 +36,8 @@ export class Rumors {
   }
 
   start(): void {
-    // The id consists of four random bytes and a counter of four bytes. The counter makes it unique within one process,
-    // the random start across restarts.
+    // The id consists of four random bytes and a counter of four bytes. The counter makes the id unique within one
+    // process. The random bytes make it unique across restarts.
     this.#context.prng.fill(this.#id);
   }
 

@@ -261,8 +261,8 @@ export class Layers {
   }
 
   /**
-   * Returns an ack payload that stays valid until `isAckStale` is set. Returns undefined unless all layers that write
-   * to acks are hearsay's own and have no timer running.
+   * Returns an ack payload that can be reused until `isAckStale` is set. Returns undefined if a layer that writes to
+   * acks may change its payload at any time: a layer of the program, or one with a running timer.
    */
   standingAckPayload(nowMs: number): Uint8Array | undefined {
     const isStanding = this.#ackWriters.every(({ kind, token }) => kind.id < PROGRAM_ID_MIN && token === 0);

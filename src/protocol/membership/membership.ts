@@ -22,8 +22,8 @@ import { isGone, isRefutation, isRestart, type MemberEvents } from './member-eve
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
 /**
- * When a received member list will cause at least this many further changes, one scan of all members afterwards may be
- * cheaper than tracking each change.
+ * The threshold for a bulk change, counted in the changes that a received member list has yet to cause. From this
+ * number on, it may be cheaper to scan all members once afterwards than to track each change.
  */
 const BULK_CHANGES = 64;
 
@@ -102,9 +102,10 @@ export class Membership {
   }
 
   /**
-   * Applies records [first, first + count) of a codec, and enlarges what is too small. Returns the number of
-   * changes that had consequences of their own. `following` is the number of node states that come next in
-   * the same list.
+   * Applies records [first, first + count) of a codec to the member table, and grows the table when it is full. If the
+   * records are part of a longer list of node states, `following` is the number of states after them.
+   *
+   * Returns the number of changes, not counting joins that cause only an event (see #applyListed()).
    */
   merge(
     nowMs: number,
@@ -280,9 +281,11 @@ export class Membership {
   }
 
   /**
-   * Notes capability flags from a ping or an ack of the member itself. A member's first flags are ignored here, and
-   * must come in an alive message (protocol §20). Pings and acks carry no layer bits, so the member would have flags
-   * but no layers, and be mistaken for an old release.
+   * Notes capability flags (`ext`) from a ping or an ack of the member itself.
+   *
+   * If we know no flags of the member yet, these are ignored, and we wait for its alive message (protocol §20). That
+   * message also carries the member's layer bits, which pings and acks lack. With flags but no layers, the member would
+   * be mistaken for one that runs an old release.
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;
@@ -292,8 +295,8 @@ export class Membership {
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
     if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
     this.#applyChanges(nowMs, OWN);
-    // These flags have changed. The member also gossips the change, but by then our table has it, so we would not
-    // forward that update. Forward the change to our slice now instead.
+    // If the flag `stalled` or `state` has changed, forward the change to our slice now (see SliceLeaders). The member
+    // also gossips the change, but that update will no longer be new to our table, so we would not forward it.
     if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
@@ -381,9 +384,10 @@ export class Membership {
   }
 
   /**
-   * Counts the members that we learned from a list towards the rate of joins. The list that we get when we first join
-   * is not counted, unless we join during a join burst. In that case counting it plans state exchanges, which repair
-   * our table if the seed through which we joined dies.
+   * Counts the members that we learned from a list towards the rate of joins, which is how a join burst is detected.
+   *
+   * The list that we get when we first join is not counted, unless a join burst is going on. Counting it then causes
+   * extra state exchanges to be planned. They complete our table if the seed through which we joined dies.
    */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
@@ -465,8 +469,8 @@ export class Membership {
           break;
         }
         if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
-        // This is our own update about our previous process, which has come back to us. Do not refute now, because the
-        // refutation would overtake that update.
+        // While `#isReturning` is set, the accusation is our own update about our previous process, which has come back
+        // to us. Do not refute it now, because the refutation would overtake that update.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#watcher.onRefuted(nowMs);

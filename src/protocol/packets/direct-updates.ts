@@ -82,8 +82,9 @@ export class DirectUpdates {
   }
 
   /**
-   * Sends our row about each disputed member (ROW_FLAG.disputed) in another zone to that member, so that it can refute
-   * the row (protocol §19.22). A disputed member in our own zone gets its row with our next ping.
+   * Sends each disputed member of another zone our row about it, so that it can refute the row (protocol §19.22). A
+   * member is disputed when we have received two versions of its metadata at one incarnation (ROW_FLAG.disputed). A
+   * disputed member in our own zone gets its row with our next ping instead.
    */
   askRemoteZones(): void {
     const { members, scope } = this.#context;

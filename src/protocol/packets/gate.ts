@@ -160,8 +160,8 @@ export class Gate {
 
   /**
    * Follows up on an accusation that we have refused and do not forward. The accuser still believes it, so we notify
-   * the accused, which can refute. If the accused has already refuted, the accuser has missed the refutation, and we
-   * resend it.
+   * the accused member, which can then refute it. If that member has already refuted it, we resend the refutation to
+   * the accuser, which must have missed it.
    */
   #correct(record: RecordView): void {
     const { members } = this.#context;

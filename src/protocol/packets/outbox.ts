@@ -25,8 +25,8 @@ export const SEND = {
 export const COMPOUND_HEADER_BYTES = 2;
 export const PART_BYTES = 2;
 /**
- * The bytes that a packet needs in the queue's section `out` beyond udpBufferBytes. They are for alignment and for the
- * lead message, which is the message on which the updates are piggybacked.
+ * When the broadcast queue builds a packet in its section `out`, it needs udpBufferBytes plus this many bytes. The
+ * extra bytes are for alignment and for the lead message, the message on which the updates are piggybacked.
  */
 const PACKET_SLACK_BYTES = 16;
 const EMPTY = new Uint8Array(0);

@@ -20,8 +20,8 @@ export class UpdateQueue {
   /** The codec with the records that caused the changes which the member table has just listed. */
   #records: PacketCodec | undefined;
   /**
-   * The range [#markedFrom, #markedEnd) of the table's list of changes contains all changes that mark() has marked and
-   * relay() has not queued yet.
+   * A range of indexes in the member table's list of changes: [#markedFrom, #markedEnd). It covers every change that is
+   * waiting to be passed on, that is, marked by mark() but not yet queued by relay().
    */
   #markedFrom = 0;
   #markedEnd = 0;

@@ -25,10 +25,12 @@ export const VALIDATION_PINGS = 2;
 const ROWS_PER_DATAGRAM = 64;
 
 /**
- * The address of a datagram's sender, which also caches the result of the last member lookup. `memberOf` is the last
- * engine that found a member at this address, and `changeCount` is the change count of its table at that time. The
- * transport reuses one address object for all datagrams of a sender, so this cache serves nearly all lookups. A Map
- * lookup would cost ten times as much.
+ * The address of a datagram's sender, which also caches the fact that the sender is a member. The transport reuses one
+ * address object for all datagrams of a sender, so this cache serves nearly all lookups. A Map lookup would cost ten
+ * times as much.
+ *
+ * `memberOf` identifies the last engine that found a member at this address. `changeCount` is the change count of that
+ * engine's table at the time; the cached result is valid until that count changes.
  */
 interface Sender extends Address {
   memberOf?: number;

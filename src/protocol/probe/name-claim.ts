@@ -68,8 +68,8 @@ export class NameClaim implements Waiting {
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * A former address of this member, which we have probed without an answer. If a member still lists us there, we
-   * repeat the updates about our previous process without probing again.
+   * A former address of this member, at which our probe got no answer. If a member still lists us there, we announce
+   * the leave of our previous process again, without another probe.
    */
   #empty: Address | undefined;
 

@@ -93,10 +93,12 @@ export class Acceptor {
   }
 
   /**
-   * Returns the name of the member that sent a stream message, or '' when there is no such member. The claimed name is
-   * trusted without checking the source address: NAT and routing change addresses, and anybody who may open streams
-   * could join anyway. memberlist sends no name, so its messages are attributed by IP, provided that exactly one member
-   * has that IP.
+   * Returns the name of the member that sent a stream message, or '' when there is no such member.
+   *
+   * The claimed name is trusted without checking the source address. NAT and routing change addresses, and anybody who
+   * may open streams could join anyway.
+   *
+   * memberlist sends no name, so its messages are attributed by IP, provided that exactly one member has that IP.
    */
   #sender(claimed: Uint8Array, from: Address): string {
     const { members, timers } = this.#context;

@@ -26,9 +26,8 @@ import { type MergedRows, SyncRows } from './sync-rows.ts';
  */
 const SKETCH_MEMBERS_MIN = 17;
 /**
- * The smallest number of differing items that a sketch is sized for. (A sketch is a compact summary of a table, from
- * which the peer can decode the differences; see DeltaSync.) A member whose rows differ counts as two items, one on
- * each side, so this is ten members. A smaller sketch would save nothing.
+ * The smallest number of differing items that a sketch is sized for, because a smaller sketch would save nothing. When
+ * two tables have different rows for a member, each row is one item. So 20 items are ten members.
  */
 const ITEMS_MIN = 20;
 /**
@@ -270,8 +269,9 @@ export class DeltaSync {
     const found = this.#readSketch(theirs);
     if (found !== undefined) return yield* this.#differing(message, found, theirs.wants, merged);
     const estimate = this.#estimateOf(theirs);
-    // Each differing member is an item on both sides, so this tests whether half of all members differ. A sketch for so
-    // many would cost about as much as the rows that it saves.
+    // Test whether more than half of all members differ. `estimate` counts each differing member twice, once per side,
+    // so it is compared with the size of a whole table. A sketch for so many differences would cost about as much as
+    // the rows that it saves.
     const isTooMany = estimate > Math.max(message.items, theirs.items);
     const { digest } = this.#context.kernels.sync;
     if (theirs.cells === 0 || isTooMany || cellsFor(estimate) > digest.cellCapacity)
@@ -298,8 +298,8 @@ export class DeltaSync {
     if (wants.length > 0) yield* this.#hashInTurns(conversation);
     const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
     const slots = this.#rows.union(merged.better, unheard, wanted);
-    // With no rows to send, end the exchange without a message. The exception is step 3, whose sender waits for an
-    // answer even if the rows that it asked for are gone by now.
+    // With no rows to send, end the exchange without a message, unless we are answering step 3. The peer has then asked
+    // for rows and waits for our answer, even if we no longer have those rows.
     if (slots.length === 0 && theirs.step !== 3) return undefined;
     if (slots.length > HASHED_ROWS) yield;
     message.parts = slots.length === 0 ? SYNC_PART.last : SYNC_PART.rows | SYNC_PART.last;
@@ -308,8 +308,9 @@ export class DeltaSync {
   }
 
   /**
-   * Builds a message with the rows of the first `found` names in the digest, the rows that the peer asked for, and the
-   * rows of which we have a newer version. It also lists the names that we do not have.
+   * Completes `message` after #readSketch() has left the names of `found` differing items in the digest. It adds our
+   * rows for those names, the rows that the peer asked for (`wants`), and the rows of which we have a newer version
+   * (`better`). It also requests the rows of the names that we do not have.
    */
   *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): SlicedTask<SyncMessage> {
     const { digest } = this.#context.kernels.sync;
@@ -364,8 +365,9 @@ export class DeltaSync {
     const count = digest.rangeSums(rangeBits);
     let different = 0;
     for (let i = 0; i < count; i++) if (digest.u8[digest.rangesOffset + 8 * i] !== ranges[i]) different++;
-    // Only the lowest byte of each sum is compared, so 1 in 256 differing ranges looks equal. When all ranges differ,
-    // no estimate is possible: take a number that is probably too large.
+    // Only the lowest byte of each sum is compared, so 1 in 256 differing ranges looks equal; the factor 256 / 255
+    // corrects that. When all ranges differ, no estimate is possible. `part` is then capped just below 1, and the
+    // factor 4 gives a result that is probably too large.
     const part = Math.min(1 - 0.5 / count, ((different / count) * 256) / 255);
     return Math.max(fewest, Math.ceil(-count * Math.log(1 - part) * (part === 1 - 0.5 / count ? 4 : 2.2)));
   }
@@ -413,10 +415,11 @@ export class DeltaSync {
   }
 
   /**
-   * Hashes the table, in several turns if it is large. Each turn hashes a longer prefix of the table. The hashes of
-   * earlier turns are cached, so only the added rows are costly. Other exchanges wait meanwhile, because they may use
-   * another hash key, which would invalidate the cache. For a large table it also yields at the end, so that the caller
-   * compares the hashes in a turn of its own.
+   * Hashes the table, in several turns if it is large. Each turn hashes a longer prefix of the table. The hashes from
+   * earlier turns are cached, so only the added rows cost time. Other exchanges wait meanwhile, because they may use
+   * another hash key, which would invalidate the cache.
+   *
+   * For a large table, it yields once more at the end, so that the caller compares the hashes in a separate turn.
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;

@@ -21,9 +21,9 @@ import { VersionCheck } from './versions.ts';
  */
 const TURN_POINTS = 1000;
 /**
- * The points per turn for merging the answer to a request of ours. That is usually a join, which somebody waits for.
- * With turns of TURN_POINTS, the pauses between turns would take as long as the work itself, and three times as long on
- * a busy machine.
+ * The points per turn for merging the answer to a request of ours. That request is usually a join, and the program is
+ * waiting for it. With the smaller TURN_POINTS, the merge would spend as much time between turns as in them, and three
+ * times as much on a busy machine.
  */
 const OWN_TURN_POINTS = 5000;
 /** Cost of reading a node state, and of writing it into the table. */
@@ -278,8 +278,8 @@ export class Merger {
     const rest = job.states.length - job.at;
     const usual = 1.25 * (rest / job.left);
     let nodes = Math.min(job.left, limit, Math.max(1, Math.floor(CALL_BYTES / usual)));
-    // Copy as many bytes as this many node states usually need, and more if that was too little. When they are too long
-    // for one call, take fewer of them.
+    // Copy the number of bytes that `nodes` node states usually take, and retry with twice as many if that was too few.
+    // If the states do not fit into one call (CALL_BYTES), reduce `nodes`.
     for (let length = Math.ceil(nodes * usual) + NODE_BYTES; ; length *= 2) {
       const taken = Math.min(length, rest, CALL_BYTES);
       if (codec.inboxBytes < taken || codec.recordCapacity < nodes) {

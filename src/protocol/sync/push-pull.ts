@@ -66,12 +66,11 @@ export class PushPull {
    */
   #hasCluster = false;
   #tickToken = 0;
-  /**
-   * Number of early exchanges since the last join. The next two fields are the timer token and the due time of the next
-   * early exchange; token 0 means that none is planned.
-   */
+  /** Number of early exchanges since the last join. These are the extra exchanges soon after a join. */
   #earlyStep = 0;
+  /** The timer token of the next early exchange, or 0 when none is planned. */
   #earlyToken = 0;
+  /** When the next early exchange is due. */
   #earlyAtMs = 0;
   /** Number of early exchanges that take place even if the previous one failed or brought no updates. */
   #forcedExchanges = 0;
@@ -116,9 +115,9 @@ export class PushPull {
 
   /** Exchanges state with one random member. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    // Skip the exchange under overload, because it would fetch deaths that are already on their way. A row does not say
-    // whether a majority has confirmed a death. So we would have to check each death ourselves, and so would every
-    // member to which we forward it.
+    // Skip the exchange under overload. It would fetch deaths that are already on their way to us as updates, and would
+    // make them more costly. Unlike an update, a row in an exchange does not say whether a majority has confirmed the
+    // death. So we would have to check each death ourselves, and so would every member to which we forward it.
     const isShed = this.#shedding.sheds(lateMs);
     const pauseMs = isShed ? Math.min(SHED_PAUSE_MS, this.#intervalMs()) : this.#intervalMs();
     this.#tickToken = this.#context.timers.schedule(nowMs + pauseMs, TIMER.pushPullTick, 0);
@@ -205,9 +204,9 @@ export class PushPull {
     this.#forcedExchanges = count;
     this.#retriesLeft = count < REPAIR_EXCHANGES ? 0 : RETRIES;
     const spreadMs = delayMs + this.#context.prng.below(delayMs);
-    // Keep a planned exchange that is due sooner. Otherwise a series of join bursts would postpone it for ever. This
-    // does not apply to a smaller `count`, which planAfterList() uses: a node that has just received a join list needs
-    // its exchange only later.
+    // If an exchange is already planned and due sooner, keep it. Otherwise a series of join bursts would postpone it
+    // for ever. The exception is a call from planAfterList(), recognized by its smaller `count`. That call may postpone
+    // the exchange, because a node that has just received a join list does not need one yet.
     const isDueSooner = count === REPAIR_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }

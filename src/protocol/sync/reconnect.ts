@@ -50,8 +50,8 @@ export class Reconnect {
       if (payload === undefined) return;
       const { members } = this.#context;
       const slot = members.find(name);
-      // A dead member is revived only by its own refutation, so prompt it to refute. Also mark it as heard from,
-      // because our state omits members that look spoofed.
+      // A dead member is revived only by its own refutation, so prompt it to refute. Also mark it as heard from.
+      // Otherwise it could look spoofed (see UnverifiedMembers), and be left out of the state that we send.
       if (slot >= 0 && members.status(slot) === STATUS.dead) {
         this.#membership.onHeard(slot);
         this.#direct.warn(slot);

@@ -208,8 +208,9 @@ export class SyncRows {
     const said = record.status;
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
-    // If the record says dead or left, we know nothing newer in two cases. Either we also list the member as gone, or
-    // we suspect it at the same incarnation. A death in a push/pull causes only such a suspicion here (protocol §7.6).
+    // If the record says dead or left, we know nothing newer when we also list the member as gone. The same holds when
+    // we suspect it at the same incarnation, because merging a death from a push/pull turns it into exactly such a
+    // suspicion (protocol §7.6).
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
     const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);

@@ -16,8 +16,8 @@ function headOf(kind: number, prevStatus: number, flags: number): number {
 const OWN_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
 /**
- * Selects joins that have no other consequences. One mask matches both previous statuses, dead and left, because the
- * value of STATUS.left includes the bit of STATUS.dead.
+ * Selects joins that have no other consequences. A join is a change to alive from the status dead or left. Testing the
+ * bit of STATUS.dead matches both statuses, because that bit is also set in STATUS.left.
  */
 export const JOINS: RunKind = {
   mask: headOf(255, STATUS.dead, OWN_EFFECTS),

@@ -5,8 +5,10 @@ const LATE_MS = 50;
 
 /**
  * Load shedding (protocol §24.6): while timers are late, periodic work that can wait is skipped, so that urgent work
- * gets the CPU. Lifeguard lets a slow member probe less (its local health multiplier). Late timers reveal the overload
- * earlier, before an ack is missing. Each kind of work has its own object.
+ * gets the CPU. Each kind of work has its own instance of this class.
+ *
+ * Lifeguard's local health multiplier also makes a slow member do less, but only after it has missed an ack. Late
+ * timers reveal the overload earlier.
  */
 export class Shedding {
   readonly #context: Context;

@@ -29,10 +29,12 @@ export interface SuspicionRecord {
 export class SuspicionLog {
   readonly #self: string;
   /**
-   * A ring buffer of SUSPICIONS_KEPT entries with STRIDE values each. An entry is either a Suspicion object, or three
-   * plain values for a member that was declared dead without a suspicion here: its name, its accuser, and when we heard
-   * it. The second form is the usual one. In a mass failure every survivor logs an entry for every failed member, and
-   * an object per entry would cost more than the rest of the work.
+   * A ring buffer of SUSPICIONS_KEPT entries, each of which takes STRIDE array elements. An entry has one of two forms.
+   * If this node suspected the member, it is a Suspicion object. If the member was declared dead without a suspicion
+   * here, it is three plain values: the member's name, its accuser, and when we heard of the death.
+   *
+   * The second form is the usual one, and avoids an allocation. In a mass failure every survivor logs every failed
+   * member, and an object per entry would cost more than the rest of the work.
    */
   #entries: (Suspicion | string | number)[] = [];
   #count = 0;

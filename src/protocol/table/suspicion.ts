@@ -32,12 +32,11 @@ export class Suspicion {
   /** Token of the timer for the next packet to the suspect. 0 = none. */
   remindToken = 0;
   reminders = 0;
-  /**
-   * The fields for the SuspicionLog: the suspect's slot, its name (filled in some time after the end), the position in
-   * the log, and the steps and outcome.
-   */
+  /** The suspect's slot. This field and the following ones, up to `hasCrashed`, are for the SuspicionLog. */
   slot = -1;
+  /** The suspect's name. It is filled in some time after the suspicion has ended. */
   name = '';
+  /** The position of this suspicion in the log. */
   number = 0;
   steps: SuspicionStep[] | undefined;
   outcome: SuspicionOutcome = 'waiting';

@@ -60,8 +60,9 @@ export function growTable({ config, kernels, unverified }: Context, need: number
     grow(profiles, config.membersMax);
     if (table.arena instanceof SharedArrayBuffer) moveTable(kernels, before, {});
   } else {
-    // Grow the name interner only if the table's index by name id already covers all its ids. Engines share the
-    // interner, so another engine may have grown it already, and then only our index has to grow.
+    // There is no room for another name id, either in the name interner or in the table's index by name id. Engines
+    // share the interner, so another engine may have grown it already. Then only our index has to grow. Grow the
+    // interner only if our index already covers all its ids.
     if ((table.u32[TABLE.nameCapacity >>> 2] as number) > names.capacity) grow(names, config.membersMax);
     moveTable(kernels, before, { nameCapacity: nameCapacityOf(kernels) });
   }
@@ -69,9 +70,11 @@ export function growTable({ config, kernels, unverified }: Context, need: number
 }
 
 /**
- * Moves the table to a new arena. In shared memory, it also moves each interner that still uses its arena from
- * `before`. Other threads keep reading the old table and the old interners for a while. If an interner stayed in place,
- * the engine could reuse ids that the old rows still refer to.
+ * Moves the table to a new arena. `before` holds the arenas that the two interners had before this growth.
+ *
+ * If the table is in shared memory, the interners move too, unless they have just moved. Other threads keep reading the
+ * old table for a while, and look up its ids in the old interners. If an interner stayed in place, the engine could
+ * reuse ids that the old rows still refer to.
  */
 function moveTable(
   { table, names, profiles }: EngineKernels,

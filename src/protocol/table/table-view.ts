@@ -25,11 +25,9 @@ const ADDRESSES_MIN = 4096;
 /** At most this many IPs per second are looked up by a scan of the table. Further lookups use a map. */
 const SEARCHES_MAX = 8;
 
-/**
- * USUAL_BYTES is the usual size of one member's name and profile together. `hasLongRows` is true when all names and
- * profiles together exceed their usual size by LONG_BYTES.
- */
+/** The usual size of one member's name and profile together. */
 const USUAL_BYTES = 64;
+/** `hasLongRows` is true when all names and profiles together exceed their usual size by more than this. */
 const LONG_BYTES = 1048576;
 
 const NO_META = new Uint8Array(0);
@@ -326,8 +324,8 @@ export class TableView {
   }
 
   /**
-   * Records whether a layer communicates with a non-member at this address. Without this, each packet from that node
-   * would cost a search through all members.
+   * Adds (`isHere`) or removes the address of a non-member with which a layer communicates. slotAt() does not search
+   * for these addresses. Otherwise each packet from such a node would cost a search through all members.
    */
   noteVouched(address: Address, isHere: boolean): void {
     if (isHere) this.#vouched.add(addressKey(address));

@@ -118,8 +118,8 @@ export class ServiceFetch {
         const isSafe =
           failure === 'unsent' || ((failure === 'closed' || failure === 'broken') && isIdempotent(request));
         if (!isSafe || hasStreamBody(request) || tries === TRIES_MAX) throw error;
-        // Prefer an instance that has not been tried. If there is none and the connection was closed, retry one that
-        // has: a healthy instance closes idle connections too, and a new connection may succeed.
+        // Prefer an instance that has not been tried. If there is none and the failure was a closed connection, try an
+        // instance for a second time. A healthy instance closes idle connections too, so a new connection may succeed.
         const next =
           upstream.pickOther(tried.add(instance.id)) ?? (failure === 'closed' && upstream.pickOther(new Set()));
         if (!next) throw error;
@@ -141,8 +141,8 @@ export class ServiceFetch {
       this.#outliers.failed(call);
       return;
     }
-    // Count the success now, because the body may never be read. If reading the body times out later, count a failure
-    // instead, and restore the streak of failures that the success has ended.
+    // Count the success now, because the body may never be read. That resets the instance's streak of failures, so keep
+    // the old value in `streak`. If reading the body times out later, restore the streak and add one failure.
     const streak = this.#outliers.succeeded(call);
     afterBody(response, (wasReading) => {
       if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
@@ -163,8 +163,8 @@ export class ServiceFetch {
       watch?.release();
       request.source.signal.removeEventListener('abort', abort);
     };
-    // Avoid keep-alive while a worker on a shared port drains: any connection to that port may lead to this worker,
-    // which is about to close its idle connections.
+    // Several workers can share the instance's port. Avoid keep-alive while one of them drains: any connection to that
+    // port may lead to the draining worker, which is about to close its idle connections.
     const init = initOf(instance && this.#isPortDraining(instance) ? withoutKeepAlive(request) : request);
     const { result, isWaiting } = dispatched(request.url, async () =>
       globalFetch(request.url.href, { ...init, signal: controller.signal }),
