@@ -6,8 +6,10 @@ import { STORAGE } from './storage.ts';
 
 /**
  * Tracks whether a host is on standby, which means that it leaves the shards to other hosts if there are any. A host is
- * on standby while its `minUptimeMs` runs, and while its store is failing. Both cases are announced in the field
- * `warmUpMs`, which hosts of earlier releases know too, so that all hosts choose the same targets.
+ * on standby until its `minUptimeMs` has elapsed, and while its store is failing.
+ *
+ * In both cases it announces a `warmUpMs` above 0 (1 for a failing store). Hosts of earlier releases know that field
+ * too, so all hosts agree on where each shard belongs.
  */
 export class Standby implements StorePort {
   storeError: string | undefined;

@@ -10,8 +10,9 @@ export function isSameStorage(a: number | undefined, b: number | undefined): boo
 }
 
 /**
- * Returns the storage that all hosts must have: that of the oldest host that announces one. If that host has a store
- * but does not know its identity yet, the identity comes from the oldest host that knows one.
+ * Returns the storage that all hosts must have: that of the oldest host that announces one. That host may announce
+ * plain STORAGE.store, because it does not know yet which store it uses. The result is then the value of the oldest
+ * host that has identified its store, if there is one.
  */
 export function agreedStorage(oldestFirst: readonly { readonly storage?: number }[]): number | undefined {
   const named = oldestFirst.flatMap(({ storage }) => storage || []);

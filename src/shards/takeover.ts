@@ -21,9 +21,11 @@ export class Takeover {
   }
 
   /**
-   * True when the claim of this shard must wait for a silent host. A handoff may have moved any shard to that host, so
-   * the wait applies to all shards without an owner. The exception is a shard whose target, at the time that host fell
-   * silent, was a host that is known to have crashed or left.
+   * True when this host must wait for a silent host before it claims this ownerless shard. Normally it must, because a
+   * handoff may have moved any shard to the silent host.
+   *
+   * There is one exception. Take the host to which the shard was assigned (its target) when the silence began. If that
+   * target is known to have crashed or left, there is no wait.
    */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));

@@ -15,8 +15,9 @@ export interface ShardGain {
   /** What `lose` returned at the previous owner. undefined for a new shard, and after a crash. */
   readonly state: Uint8Array | undefined;
   /**
-   * Aborts before `lose` is called, and when the shard is dropped without `lose`. Reading `aborted` also checks the
-   * host's lease, so read it before each side effect.
+   * Aborts when this host gives up the shard: before `lose` is called, or when the shard is dropped without `lose`.
+   * Reading `signal.aborted` also checks that the host's lease on its shards is still valid, so read it before each
+   * side effect.
    */
   readonly signal: AbortSignal;
   /** Drops the shard at once, without `lose`. Call it when your database has refused this shard's fencing token. */
@@ -55,8 +56,8 @@ export interface InterceptedCall {
   /** Name of the calling member. */
   readonly from: string;
   /**
-   * The call's headers. Those that an interceptor on the caller's side adds before next() are sent to the owner. For a
-   * call of an actor, the header `method` names the method.
+   * The call's headers. An interceptor on the caller's side may add headers before it calls next(), and they are sent
+   * to the shard's owner. In a call to an actor, the header `method` holds the method's name.
    */
   readonly headers: Record<string, string>;
 }
@@ -69,8 +70,8 @@ export interface ShardConflict {
   /** The shard. */
   readonly id: number;
   /**
-   * False when one copy started empty, so that no call has affected both. True when the copies diverged from a common
-   * state, as can happen in a handoff.
+   * True when the two copies diverged from a common state, as can happen in a handoff. False when one copy started
+   * empty, which means that no call has affected both copies.
    */
   readonly hasCommonHistory: boolean;
   /** Reports a part of `loser` that `merge` leaves out. It counts as lost state, and goes to `onLoss`. */
@@ -82,8 +83,8 @@ export interface ShardLoss {
   /** The shard. */
   readonly id: number;
   /**
-   * 'conflict': another copy has won. 'lastHost' and 'timeout': a drain found no receiver. 'fault': `lose`
-   * failed or returned too much.
+   * Why the state was discarded. 'conflict': another copy of the shard has won. 'lastHost' and 'timeout': this host was
+   * handing over its shards, and no other host took this one. 'fault': `lose` failed, or returned too large a state.
    */
   readonly reason: 'conflict' | 'lastHost' | 'timeout' | 'fault';
   /** What `lose` returned; undefined when it failed. */
@@ -199,8 +200,8 @@ export interface ShardsStatus {
   /** Number of shards. */
   readonly count: number;
   /**
-   * True when all hosts agree on the list of hosts and suspect none of them, and no shard has to move. A shard need not
-   * move to a host that is failing.
+   * True when all hosts agree on the list of hosts, none of them is suspected, and every shard is open at its target.
+   * If a shard's target is failing (`standby: 'failing'`), the shard may be open at another host instead.
    */
   readonly isSettled: boolean;
   /** Number of shards that are open nowhere. */

@@ -212,9 +212,11 @@ export class Simulation {
   }
 
   /**
-   * The Cluster of a node, for code that needs one. It gets a 'join' for everybody whom the node knows already, as
-   * after Cluster.start(). Virtual time advances by itself while a call to the Cluster is pending. To wait for anything
-   * else, use runAsync() or untilAsync(). After a restart the node has a new Cluster.
+   * Returns the Cluster of a node. It emits a 'join' for each member that the node already knows, as it does after
+   * Cluster.start(). After a restart the node has a new Cluster.
+   *
+   * Virtual time advances by itself while a call to the Cluster is pending. To wait for anything else, use runAsync()
+   * or untilAsync().
    */
   cluster(name: string): Cluster {
     const node = this.node(name);
@@ -313,9 +315,9 @@ export class Simulation {
   }
 
   /**
-   * Restarts a crashed process with its old name and without memory. With `incarnation` it continues from its last
-   * incarnation. With `elsewhere` it has a new address, like a rescheduled pod. In any case it has to refute what the
-   * others know of its previous process.
+   * Restarts a crashed process under its old name, without any of its old state. `incarnation` is the incarnation to
+   * continue from, as if the process had saved it. With `elsewhere` it gets a new address, like a rescheduled pod. In
+   * any case it has to refute what the others know of its previous process.
    */
   restart(
     name: string,
@@ -415,8 +417,8 @@ export class Simulation {
   }
 
   /**
-   * Like until(), for programs that wait for promises. It takes a condition, or a promise that needs time to
-   * pass: `await sim.untilAsync(once(cluster, 'dead'), 60_000)`. Then it resolves with the promise's value.
+   * Like until(), for programs that wait for promises. Instead of a condition you can pass a promise that settles only
+   * as time passes: `await sim.untilAsync(once(cluster, 'dead'), 60_000)`. The result is then that promise's value.
    * Rejects with ERR_TIMEOUT after `limitMs`.
    */
   untilAsync(condition: () => boolean, limitMs: number): Promise<number>;

@@ -24,9 +24,9 @@ export interface Namespace {
 }
 
 /**
- * The adapter of one namespace. The base class implements requests between servers and their responses. However, it
- * applies an operation to local clients only after an await. This class overrides those methods, so that local clients
- * are affected synchronously.
+ * The adapter of one namespace. The base class implements requests between servers and their responses. However, its
+ * methods reach the local clients only after an await. This class overrides these methods so that they act on local
+ * clients synchronously.
  */
 export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpoint {
   protected override readonly uid: string;

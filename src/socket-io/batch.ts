@@ -7,12 +7,13 @@ import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.i
  *   text   [version 1, sender, sequence, entry, ...]
  *   entry  [head, body, [path, length], ...]
  *
- * With the head 0, the body is a message of socket.io-adapter's cluster adapter. An event without
- * acknowledgement has the head [uid, namespace, rooms, except, flags], and its arguments as the body. The
- * head null repeats the one before. Attachments follow the text in the order of their paths.
+ * An entry's head has three forms. With the head 0, the body is a whole message of socket.io-adapter's cluster adapter.
+ * With the head [uid, namespace, rooms, except, flags], the body is the arguments of an event without acknowledgement.
+ * The head null stands for the previous entry's head.
  *
- * Values are JSON, as between Socket.IO and its clients. A binary value is null in the text, and is listed
- * by its path, so no value of a program can be mistaken for a placeholder.
+ * Values are JSON, as between Socket.IO and its clients. A binary value is replaced by null and sent as an attachment.
+ * Its entry lists its path within the body, so no value of a program can be mistaken for a placeholder. Attachments
+ * follow the text in the order in which they are listed.
  */
 export type Envelope = ClusterMessage | ClusterResponse;
 

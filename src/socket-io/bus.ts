@@ -50,8 +50,8 @@ export class Bus {
       announce();
     };
     const drop = ({ name }: Member): void => {
-      // Forget the last sequence number only of a member that has left. A dead member may return, and its number then
-      // shows whether we have missed messages.
+      // Keep the last sequence number of a dead member, because it may return, and the number then shows whether we
+      // have missed messages. Forget the number only when the member has left.
       if (cluster.member(name)?.status === 'left') this.#last.delete(name);
       this.#drop(name);
     };

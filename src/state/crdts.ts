@@ -15,8 +15,9 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The maximum number of writers in the version vector of a register's value. The vector serves to hide the values that
- * this value has overwritten, but only until their tombstones arrive. Old writers can therefore be dropped from it.
+ * The maximum number of writers in the version vector of a register's value. The vector hides the values that this
+ * value has overwritten. It is needed only until the tombstones of those values arrive, so old writers can be dropped
+ * from it.
  */
 const VECTOR_MAX = 16;
 
@@ -128,9 +129,11 @@ export class MapSet extends Part {
 }
 
 /**
- * A register that keeps concurrent values, written by nodes that did not know of each other's write. Each
- * value has a dot (its writer and sequence) and a version vector: what its writer had seen (dotted version
- * vectors, Preguiça et al. 2010). A value disappears when the vector of another one covers its dot.
+ * A register that keeps concurrent values, written by nodes that did not know of each other's write.
+ *
+ * It uses dotted version vectors (Preguiça et al. 2010). Each value has a dot, which is its writer and sequence number,
+ * and a version vector, which says what its writer had seen. A value disappears when its dot is included in the vector
+ * of another value.
  */
 export class MultiRegister extends Part {
   /** Replaces all values that this node has seen. Throws ERR_MAP_LIMIT. */

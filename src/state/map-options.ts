@@ -61,8 +61,8 @@ export interface MapOptions {
    */
   readonly retentionSites?: number | undefined;
   /**
-   * How long a dormant tombstone is kept, and the age at which the parts of a counter are compacted, ms. Default seven
-   * days.
+   * How long a dormant tombstone is kept (see `retentionSites`), ms. It is also the age at which a counter's
+   * per-process records are merged into one. Default seven days.
    */
   readonly retentionMs?: number | undefined;
   /** Maximum number of dormant tombstones that a member keeps (see `retentionSites`). Default 100,000. */

@@ -469,8 +469,8 @@ export class ReplicatedMap {
     const keyBytes = bytesOf(key);
     const whole = recordKey(space, group, keyBytes);
     const hasValue = this.#store.get(whole) !== undefined;
-    // Write a tombstone even if we have no value, because another node's write may still be on its way. That is
-    // possible only for a shared key of a valid length.
+    // Write a tombstone even if we have no value, as long as another node's write of this key may still be on its way
+    // (`mayArrive`). Other nodes can write only shared keys of a valid length.
     const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
     if (hasValue || mayArrive) this.#store.remove([whole]);
     return hasValue;

@@ -280,9 +280,9 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // Drop the message while our clock is in doubt. Otherwise an incoming record could lose against one of our wrong
-    // timestamps. We would then count that record as seen, and nobody would send it to us again. A later exchange
-    // brings the dropped records.
+    // Drop the message while our clock is in doubt; a later exchange brings its records again. If we applied it now, an
+    // incoming record could lose against one of ours that has a wrong timestamp. We would then count the incoming
+    // record as seen, and nobody would send it to us again.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {

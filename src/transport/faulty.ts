@@ -48,9 +48,13 @@ export function delay(minMs: number, maxMs: number): FaultRule {
 
 /**
  * A bad network between real sockets, for demonstrations and tests. It contains the rules that all its FaultyTransports
- * share. The rules apply only at the sender, so a loss of 10 % drops 10 % of the packets; applying them at both ends
- * would drop 19 %. It follows that packets from other processes, such as their acks, always arrive. Random choices come
- * from a seed, but packets are sent in real time. So, unlike in the simulator, a run does not repeat exactly.
+ * share.
+ *
+ * The rules apply only at the sender, so a loss of 10 % drops 10 % of the packets; applying them at both ends would
+ * drop 19 %. Other processes do not use these rules, so their packets, such as their acks, always arrive.
+ *
+ * Random choices come from a seed, but packets are sent in real time. So, unlike in the simulator, a run does not
+ * repeat exactly.
  */
 export class FaultyNetwork {
   /** Number of dropped packets and streams. */

@@ -3,11 +3,9 @@
 
 /** All fields are doubles. */
 export const HEARTBEAT_HEADER = {
-  /**
-   * The heartbeat table's current time is the monotonic clock minus `originMs`. A finite `stoppedMs` stops that clock,
-   * and is then the current time.
-   */
+  /** The heartbeat table's current time is the monotonic clock minus this value. */
   originMs: 0,
+  /** A finite value stops the table's clock, and is used as the current time. */
   stoppedMs: 8,
   /**
    * `stepMs` is the shortest time between two calls of HeartbeatTable.tend(). `wakeMs` is when the next call is due.
@@ -38,11 +36,9 @@ export const ROW = {
   heardMs: 16,
   sent: 24,
   taken: 32,
-  /**
-   * `digestAt` is the offset of the digest in the plain text (0 = none). `isRenewed` is 1 when a heartbeat with a new
-   * digest has arrived (see HeartbeatOffload.renew()).
-   */
+  /** The offset of the digest in the plain text of the expected heartbeat; 0 when it has no digest. */
   digestAt: 40,
+  /** 1 when a heartbeat with a new digest has arrived (see HeartbeatOffload.renew()). */
   isRenewed: 48,
   /**
    * Until this time the addon handles only repeated heartbeats itself, and leaves all other datagrams to TypeScript.

@@ -23,8 +23,8 @@ export interface HeartbeatOffload {
   /** Sends no more packets. */
   rest(): void;
   /**
-   * From now on the offload consumes packets from this address with these bytes. When none has come for `timeoutMs`, it
-   * stops consuming them and calls GossipEngine.handleSilence().
+   * From now on the offload consumes the packets from `from` that equal `heartbeat`, so that the engine does not see
+   * them. When none has come for `timeoutMs`, it stops consuming them and calls GossipEngine.handleSilence().
    */
   listen(heartbeat: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void;
   /**
@@ -35,8 +35,8 @@ export interface HeartbeatOffload {
   /** The digest of the last renewal, if there was one since the last call. */
   takeDigest(): number | undefined;
   /**
-   * Sets the ack with which the addon's socket answers plain pings. The socket appends the ping's sequence number to
-   * `start`. An empty array turns this off.
+   * Sets the ack with which the addon's socket answers plain pings. `start` is the encoded ack up to its sequence
+   * number, and the socket appends the number of each ping. With an empty `start`, the socket answers no pings.
    */
   offerAck(start: Uint8Array): void;
   /**

@@ -276,8 +276,8 @@ export class HeartbeatTable {
   }
 
   /**
-   * Sends the heartbeats that are due, and plans the next call. Returns true to raise an alarm, which it does when an
-   * expected heartbeat is overdue, or when this call is late.
+   * Sends the heartbeats that are due, and sets the time of the next call (`wakeMs`). Returns true when the caller must
+   * raise an alarm: either an expected heartbeat is overdue, or this call is late.
    */
   tend(nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): boolean {
     const plannedMs = this.wakeMs;

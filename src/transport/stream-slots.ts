@@ -86,8 +86,9 @@ export class StreamSlots {
   }
 
   /**
-   * Returns the oldest stream of the host with the most streams, provided that this host has at least two more than
-   * `ofHost`. `ofHost` is the number of streams that the new stream's host has.
+   * Finds the host with the most streams, and returns its oldest stream that may be closed. `ofHost` is the number of
+   * streams of the host that wants a new one. Returns undefined unless the host that was found has at least two more
+   * than that.
    */
   #greedy(mayClose: (slot: Slot) => boolean, ofHost: number): Slot | undefined {
     const slot = this.#ofLargestHost(mayClose);

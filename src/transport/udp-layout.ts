@@ -1,10 +1,12 @@
 import { PACKET } from '../kernels/layout.ts';
 
 /**
- * Memory layout that the addon and udp-batched.ts share: an array of descriptors in the form of the codec's
- * PACKET (stride 48), followed by the bytes of the datagrams. For sending, `peer` is the receiver and
- * `localIp` the sender address (0.0.0.0: the system chooses). `result` is 0 when the datagram was sent, else
- * -errno. native/io/udp_batch.hpp has the same numbers.
+ * The memory layout that the addon and udp-batched.ts share: an array of descriptors, followed by the bytes of the
+ * datagrams. A descriptor has the codec's PACKET layout, and takes 48 bytes. native/io/udp_batch.hpp has the same
+ * numbers.
+ *
+ * When sending, `peer` is the receiver and `localIp` the sender address (0.0.0.0 lets the system choose). `result` is 0
+ * when the datagram was sent, else -errno.
  */
 export const DESCRIPTOR = PACKET;
 

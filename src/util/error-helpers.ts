@@ -1,5 +1,6 @@
-// These helpers are kept out of errors.ts. The package's other entry points do not bundle errors.ts, but import its
-// contents from the main entry point, which would then have to export the helpers too.
+// These helpers are kept out of errors.ts so that they need not be public. The package's other entry points do not
+// bundle errors.ts, but import its contents from the main entry point. So the main entry point would have to export any
+// helper in that file.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

@@ -27,8 +27,9 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   #waiting: ((result: IteratorResult<T>) => void)[] = [];
   #closed = false;
   /**
-   * 'ready': the consumer has taken all entries since it last fell behind. 'burst': the consumer was ready, but a burst
-   * of entries now exceeds the capacity.
+   * How well the consumer keeps up. 'behind' (also the initial state): entries beyond the capacity are dropped at once.
+   * 'ready': the consumer has caught up. 'burst': the consumer was ready, but the entries now exceed the capacity, and
+   * are kept until it has had a chance to run.
    */
   #pace: 'behind' | 'ready' | 'burst' = 'behind';
   /** @internal The consumer's hooks. Without them, the buffer does not grow beyond its capacity during a burst. */

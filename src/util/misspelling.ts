@@ -3,8 +3,8 @@ import { describeText } from './printable.ts';
 /** The maximum length of a key for which we search for the intended spelling. */
 const KEY_CHARACTERS_MAX = 60;
 /**
- * A key that is a prefix of another key counts as a misspelling of it, and vice versa, if the shorter one has at least
- * this many characters.
+ * When one key is a prefix of another, each counts as a misspelling of the other. The prefix must have at least this
+ * many characters.
  */
 const PREFIX_CHARACTERS = 3;
 const DISTANCE_MAX = 2;
@@ -24,7 +24,7 @@ const SYNONYMS: Readonly<Record<string, RegExp>> = {
 
 /**
  * Returns a message for each key of `given` that is not in `known`, with the key that was probably intended.
- * `elsewhere` adds suggestions from another options object, each prefixed with that object's name.
+ * `elsewhere` lists the keys of other options objects. They are suggested when no key in `known` is similar.
  */
 export function unknownKeys(
   prefix: string,

@@ -7,8 +7,9 @@ const YARN_HOOK = /\.pnp\.(c?js|loader\.mjs)"?$/;
  * Matches the Node options that are passed on to our worker threads: those for module and DNS resolution, permissions,
  * and the reporting of errors and warnings.
  *
- * Process-wide options must be left out, because Node rejects them in a worker's NODE_OPTIONS once that string differs
- * from the parent's. They apply to the threads anyway. Node offers no list of them, so this is an allowlist.
+ * Process-wide options must be left out. They apply to the threads anyway, and Node rejects them in a worker's
+ * NODE_OPTIONS if that string differs from the parent's. Node offers no list of the process-wide options, so we list
+ * the per-thread ones instead.
  */
 const PER_THREAD =
   /^(-C$|--(no-)?(conditions|preserve-symlinks|(experimental-)?(strip-types|transform-types|require-module|detect-module|permission)|allow-|addons|dns-result-order|network-family-autoselection|enable-source-maps|warnings|deprecation|disable-warning|trace-(warnings|deprecation)|unhandled-rejections))/;

@@ -26,8 +26,8 @@ export const BOOLEAN = fromText(parseBoolean);
 /** The form for options whose name ends with `Ms`. The name gives the unit, so a bare number is accepted. */
 export const MS = fromText((text) => parseNumber(text) ?? parseDuration(text));
 /**
- * The form for lists. Empty text is not converted to an empty list, and so fails validation. Otherwise a list of keys
- * in a variable that is empty by mistake would turn off encryption.
+ * The form for lists. Empty text is not converted to an empty list, and so fails validation. Otherwise encryption would
+ * be turned off if the variable that holds the list of keys were empty by mistake.
  */
 export const LIST = fromText((text) => (parseList(text).length > 0 ? parseList(text) : undefined));
 export const PAIRS = fromText((text) => {

@@ -1,6 +1,6 @@
 /**
- * Stores items by prefix. Finding the items whose prefix begins a key costs one lookup per distinct prefix length,
- * however many items there are.
+ * Stores each item under a prefix. Given a key, it finds the items whose prefix the key starts with. That costs one
+ * lookup per distinct prefix length, however many items there are.
  */
 export class PrefixIndex<T> {
   /** The items, indexed by the length of the prefix, then by the prefix. */

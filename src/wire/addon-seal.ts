@@ -5,9 +5,11 @@ import type { SealOptions } from './packet.ts';
 type UseSeal = (cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array) => void;
 
 /**
- * Returns a function that tells the addon's socket how datagrams are sealed. That function calls `use` at once, and
- * again whenever the keyring changes. The addon knows only one way of sealing, so it may answer pings only if outgoing
- * datagrams are sealed like incoming ones. Otherwise it gets no nonce state, and leaves pings to the engine.
+ * Returns a function that tells the addon's socket how datagrams are sealed (labelled and encrypted). That function
+ * calls `use` at once, and again whenever the keyring changes.
+ *
+ * The addon uses the same settings in both directions. So it may answer pings only if our outgoing datagrams are sealed
+ * like the incoming ones (`isSymmetric`). Otherwise it gets no nonce state, which makes it leave pings to the engine.
  */
 export function addonSeal(options: SealOptions): (use: UseSeal) => (() => void) | undefined {
   const { keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing } = options;

@@ -8,8 +8,10 @@
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
  * Longest batch that fits into one datagram, leaving room for names, label and encryption. A single message above this
- * size is never batched. A batch may exceed this size, up to BATCH_BYTES_MAX, only if each of its messages is too long
- * to be sent as a packet by itself.
+ * size is never batched.
+ *
+ * A batch may grow beyond this size, up to BATCH_BYTES_MAX, only if each of its messages is too long for a packet and
+ * so needs a stream anyway.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */

@@ -127,9 +127,11 @@ export const EVIDENCE = {
 export const BATCH_KEY = 'Hc';
 
 /**
- * Why a datagram or body was dropped. `stats` counts them under these names. Append only. `stats` has one more reason,
- * `notMember`, for map data that arrives on a stream from a sender that is not a member. The sender is identified by
- * its address or, with encryption, by the name that it gives.
+ * The reasons for dropping a datagram or a message body. `stats` counts the drops under these names. Add new reasons
+ * only at the end, and never renumber.
+ *
+ * `stats` also has the reason `notMember`, which is not listed here. It counts map data that arrives on a stream from a
+ * sender that is not a member. The sender is identified by its address or, with encryption, by the name that it gives.
  */
 export const REJECT = {
   none: 0,
@@ -162,16 +164,17 @@ export const NAME_BYTES_MAX = 512;
 export const META_BYTES_MAX = 512;
 
 /**
- * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a larger step
- * is either forged or the refutation of a forged update. Without a limit, a single datagram could raise a member to the
- * largest incarnation, after which it could no longer refute anything. The limit is still large enough to catch up in
- * one step with a member that has raised its incarnation once per second for half a year.
+ * The most by which one update can raise a member's known incarnation. Without a limit, a single datagram could raise a
+ * member to the largest incarnation, after which it could no longer refute anything.
+ *
+ * Honest members raise their incarnation by one at a time, except to refute a forged update. The limit is large enough
+ * to catch up in one step with a member that has raised it once per second for half a year.
  */
 export const LEAP_MAX = 0x1000000;
 /**
  * Minimum time between two accepted leaps, ms. A leap is an update whose incarnation is more than LEAP_MAX above the
- * known one. To bring a member to the largest incarnation, an attacker then has to send forged updates to every member
- * for minutes.
+ * known one, and it raises the known one by only LEAP_MAX. With this pause, an attacker who wants to bring a member to
+ * the largest incarnation has to send forged updates to every member for minutes.
  */
 export const LEAP_PAUSE_MS = 1000;
 

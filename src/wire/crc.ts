@@ -2,8 +2,9 @@
  * CRC-32 as in zlib and Ethernet: reflected polynomial edb88320, initial and final inversion (protocol §6.3).
  */
 
-// Row r holds what a byte contributes when r more bytes follow it in its block. So the look-ups of eight bytes do not
-// wait for each other ("slicing by 8"), which takes half the time of a single table.
+// The CRC is computed in blocks of eight bytes ("slicing by 8"). TABLE has eight rows of 256 entries. Row r holds what
+// a byte contributes to the CRC when r more bytes follow it in its block. The eight look-ups of a block therefore do
+// not wait for each other, which makes this twice as fast as a single row.
 const SLICES = 8;
 const TABLE = new Uint32Array(256 * SLICES);
 for (let i = 0; i < 256; i++) {

@@ -192,8 +192,8 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
 }
 
 /**
- * The cipher of each key. The lookup is by the identity of the key's array, which works because a keyring keeps the
- * same array for a long time.
+ * Caches the cipher of each key. Keys are compared by object identity, not by their bytes. That works because a keyring
+ * keeps the same Uint8Array for a key for a long time.
  */
 const ciphers = new WeakMap<Uint8Array, Cipher>();
 

@@ -7,8 +7,9 @@
 export interface Digests {
   readonly members: number;
   /**
-   * The checksums of the layers' replicated state, by checksum id. This is undefined in the short form, for members
-   * without REPAIR_BIT. `members` then covers only the members' names, and not their states.
+   * The checksums of the layers' replicated state, by checksum id. This is undefined in the short form, which is used
+   * unless both members have REPAIR_BIT. The field `members` is then a digest of the members' names only, and not of
+   * their states.
    */
   readonly checksums: ReadonlyMap<number, number> | undefined;
 }

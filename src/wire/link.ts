@@ -28,8 +28,8 @@ export const LINK = {
   layers: 2,
   /**
    * Carries the requests of programs. A side that encrypts sends a session key in its first record. It encrypts all
-   * further records with that key, and restarts their sequence at 0. So when the link is handed to another thread, that
-   * thread needs no keyring.
+   * further records with that key, and restarts their sequence at 0. The session key lets another thread take over the
+   * link without needing the keyring.
    */
   requests: 3,
 } as const;

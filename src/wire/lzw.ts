@@ -13,9 +13,10 @@ const WIDTH_MAX = 12;
 const CODE_MAX = 4095;
 const CODES = 4096;
 
-// Dictionary of the encoder: open addressing, at most 3837 strings in 8192 places. An entry has the string as (code,
-// byte) in its upper 20 bits and its own code in the lower 12. An entry is valid only if its value in `stamps` equals
-// `stamp`, so incrementing `stamp` clears the table.
+// The encoder's dictionary, a hash table with open addressing that holds at most 3837 strings in 8192 places. The upper
+// 20 bits of an entry identify the string: the code of its prefix, and its last byte. The lower 12 bits are the
+// string's own code. An entry is valid only if its value in `stamps` equals `stamp`, so incrementing `stamp` clears the
+// table.
 const PLACES = 8192;
 const entries = new Uint32Array(PLACES);
 const stamps = new Uint32Array(PLACES);

@@ -6,8 +6,9 @@ import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
  */
 export const NOTE = {
   /**
-   * Created by our own engine when we send to a member that lacks this layer, because it uses the first version of the
-   * map protocol. The note appears to come from that member.
+   * Says that a member cannot share maps with us: it uses the first version of the map protocol, and so lacks this
+   * layer. Our own engine creates this note when we send to such a member, and delivers it as if that member had sent
+   * it.
    */
   noLayer: 0,
   /** Asks for a member's time. Two varints in ms: the asker's monotonic clock | the wall time that its maps use. */

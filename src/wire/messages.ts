@@ -305,10 +305,11 @@ export function encodeNodeState(out: Uint8Array, at: number, node: NodeState): n
 }
 
 /**
- * Encodes the type byte and header of a user message on a stream (§7.7); `length` bytes follow. `from` is the sender's
- * name, which is needed because the port of a stream does not identify the sender. It is written under the key "Node",
- * which memberlist ignores. With another `type` this is the header of a layer's message, whose first byte is the
- * layer's id.
+ * Encodes the type byte and header of a user message on a stream (§7.7). The caller appends `length` bytes of payload.
+ * With another `type` this is the header of a layer's message, whose payload begins with the layer's id.
+ *
+ * `from` is the sender's name, which is needed because the port of a stream does not identify the sender. It is written
+ * under the key "Node", which memberlist ignores.
  */
 export function encodeUserHeader(
   out: Uint8Array,

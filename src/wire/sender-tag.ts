@@ -1,12 +1,12 @@
 import { HASH_START, mixBits } from '../util/hash.ts';
 
 /**
- * The size of the sender tag. A layer's packet must identify its sender, because NAT and routing change source
- * addresses. A name may have 512 bytes, so the packet instead ends with two hashes of the name, as little-endian u32:
- * the sender's position on the ring, and nameCheck(). The bit TAGGED in the layer's id byte says that the tag is
- * present.
+ * The size of the sender tag, with which a layer's packet ends. The tag identifies the sender, because NAT and routing
+ * change source addresses. A name may have 512 bytes, so the tag holds two hashes of it instead, as little-endian u32:
+ * the sender's position on the ring, and nameCheck().
  */
 export const SENDER_TAG_BYTES = 8;
+/** This bit in the layer's id byte says that the packet has a sender tag. */
 export const TAGGED = 0x40;
 
 /** A hash of a name that is independent of its position on the ring. */

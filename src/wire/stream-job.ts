@@ -10,9 +10,9 @@ import { BodyScan, isStreamType } from './stream-body.ts';
 import type { StreamLimits } from './stream-limits.ts';
 
 /**
- * A job is the expensive part of reading or writing a stream message, whose cost grows with the message's length. It is
- * plain data, so it can run on this thread or on another. An `open` job removes encryption and compression, and finds
- * the end of the message. A `pack` job compresses a message.
+ * A job is the expensive part of reading or writing a stream message: the work that grows with the message's length. A
+ * job is plain data, so it can run on this thread or on another. An `open` job removes encryption and compression, and
+ * finds the end of the message. A `pack` job compresses a message.
  */
 export interface OpenJob {
   readonly kind: 'open';

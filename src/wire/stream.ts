@@ -147,9 +147,9 @@ interface Envelope {
 const PHASE = { label: 0, type: 1, frame: 2, compressed: 3, body: 4 } as const;
 
 /**
- * Reads one message from a stream, in chunks of any size. It uses no sockets and no clock: the driver pushes
- * the received bytes, and closes the stream at its deadline. Memory that it writes stays within the limits
- * and within twice the received bytes. The work grows linearly with the bytes. Never throws.
+ * Reads one message from a stream, in chunks of any size. It uses no sockets and no clock: the driver pushes the
+ * received bytes, and closes the stream at its deadline. The memory that the reader touches is bounded both by its
+ * StreamLimits and by twice the bytes received. The work grows linearly with the bytes. Never throws.
  *
  * Unlike memberlist, hearsay validates version 0 padding (1 to 16, within the message), checks `UserStateLen` before it
  * reads the nodes, and accepts only the types of a stream's direction. A peer that follows memberlist notices none of

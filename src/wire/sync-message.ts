@@ -37,8 +37,9 @@ export const SYNC_PART = {
   /** A sketch of the sender's table. */
   sketch: 1,
   /**
-   * This part lets the receiver estimate how much the two tables differ. The sender divides its items into ranges by
-   * their name half, and sums each range. The part holds the lowest byte of each sum.
+   * This part lets the receiver estimate how much the two member tables differ. Each member is represented by a 64-bit
+   * hash, its item (see above). The sender divides the items into ranges by the half that hashes the name, and sums
+   * each range. The part holds the lowest byte of each sum.
    */
   ranges: 2,
   /** Blocks of rows that the receiver may lack. */

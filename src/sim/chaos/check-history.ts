@@ -42,11 +42,9 @@ class HistoryReader {
   readonly #stored = new Map<ProcessId, Map<string, number>>();
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
-  /**
-   * `#counters` lists the process behind each increment of the counter since the last checkpoint. `#count` is the
-   * counter's value at that checkpoint.
-   */
+  /** The process behind each increment of the counter since the last checkpoint. */
   #counters: ProcessId[] = [];
+  /** The counter's value at the last checkpoint. */
   #count = 0;
   /** The processes at the last checkpoint. */
   #present = new Set<ProcessId>();

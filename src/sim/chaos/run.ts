@@ -7,8 +7,9 @@ import { Workload } from './workload.ts';
 /** Time limit for a healed cluster to merge, ms. It equals two default rejoin intervals. */
 export const MERGE_MS = 60_000;
 /**
- * The additional time limit for maps and registries to become equal and for all calls to settle, ms. It is the time for
- * which the registry's mass-loss protection keeps instances, plus one rejoin interval.
+ * The time limit for maps and registries to become equal and for all calls to settle, ms. It starts once the members
+ * agree on the membership. The value allows for the registry's mass-loss protection, which keeps the instances of dead
+ * members for 60 s, plus one rejoin interval.
  */
 export const REPAIR_MS = 90_000;
 /**
@@ -169,8 +170,8 @@ export class ChaosRun {
 
   /**
    * Starts watching for CPU starvation. On a busy machine, starvation can pause a process although the schedule has no
-   * such fault. The returned function reports whether, since this call, some member was declared dead that the
-   * operating system reports as starved.
+   * such fault. Returns a function that is true if, since this call, a member was both starved (according to the
+   * operating system) and declared dead.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;

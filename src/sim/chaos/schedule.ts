@@ -40,7 +40,7 @@ export interface Scale {
 
 /**
  * The duration of a long partition, ms. It exceeds both the time for which a dead member stays in the table (30 s) and
- * the duration of the registry's mass-loss protection (120 s).
+ * the time for which the registry's mass-loss protection keeps the instances of dead members (60 s).
  */
 const LONG_MS = 130_000;
 /**

@@ -3,8 +3,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks the dead declarations about processes that are in fact running. Such a declaration must not report a crash.
- * Also, no observer may declare the same process dead more often than the limit that allow() has set.
+ * Checks the cases in which an observer declares a process dead although it is running. The observer must not claim
+ * that the process has crashed. It also must not declare the same process dead more often than allow() permits.
  */
 export class DeclarationChecker implements Checker {
   readonly name = 'verdicts';

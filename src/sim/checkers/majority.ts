@@ -3,8 +3,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker } from '../simulation.ts';
 
 /**
- * Checks, at every event, that no running member declares another running member dead if both could reach each other,
- * and a majority of the cluster, the whole time.
+ * Checks that healthy members never declare each other dead. A member is healthy if it has been running and able to
+ * reach a majority of the cluster the whole time. The test lists all other members in `faulty`.
  */
 export class MajorityChecker implements Checker {
   readonly name = 'majority';

@@ -37,8 +37,9 @@ export class RecordChecker {
     const id = `${node.name} ${life}`;
     map.observer = (entry, isLocal) => {
       const latest = this.#latest.get(id);
-      // Only new writes need a later timestamp. A dormant tombstone (a copy that a few nodes keep after the others have
-      // collected it) keeps its old timestamp when it is reactivated.
+      // A local write must be later than every stamp that its node has seen, unless it reactivates a dormant tombstone
+      // (`isAwakened`). That is a copy that a few nodes keep after the others have collected the tombstone. Its stamp
+      // is derived from the original deletion, and not taken from the clock.
       const isAwakened = isLocal && entry.kind === KIND.tombstone && decodeValue(entry.value)?.base.timeMs === 0;
       if (isLocal && !isAwakened && latest && compare(entry, latest) <= 0) {
         throw new Error(

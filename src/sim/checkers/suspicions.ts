@@ -22,9 +22,10 @@ const SLACK = 3;
 
 /**
  * Checks a network with packet loss but without failures, from `begin()` to `end()`. There must be no more false
- * suspicions and packets than the formulas predict (SWIM §3.1, §5.1), and nobody may be declared dead. A probe fails
- * when the direct path and all k indirect paths, of four hops each, lose a packet. With the TCP fallback ping it never
- * fails.
+ * suspicions and packets than the formulas predict (SWIM §3.1, §5.1), and nobody may be declared dead.
+ *
+ * The formulas assume that a probe fails when the direct path and all k indirect paths, of four hops each, lose a
+ * packet. If the TCP fallback ping is enabled, they assume that no probe fails.
  */
 export class SuspicionChecker implements Checker {
   readonly name = 'suspicions';

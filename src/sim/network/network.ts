@@ -110,9 +110,11 @@ export class Network {
   }
 
   /**
-   * Returns the delay until a packet or stream arrives, ms, or -1 when it is lost. When it arrives twice,
-   * `secondMs` is the second delay, else -1. Every call draws the same number of random values, whatever the
-   * rules say. So a rule does not change the random choices for later packets.
+   * Returns the delay until a packet or stream arrives, ms, or -1 when it is lost. It also sets the field `secondMs` to
+   * the delay of the packet's duplicate, or to -1 when there is none.
+   *
+   * Every call draws the same number of random values, whatever the network's rules say. So a rule does not change the
+   * random choices for later packets.
    * @internal
    */
   route(from: string, to: string, kind: Hop['kind'], lengthBytes: number, nowMs: number): number {
@@ -147,7 +149,7 @@ export class Network {
 
   /**
    * The time until a node has sent `bytes`, including the wait for its earlier data, ms. Returns -1 when the node's
-   * queue is full and `mayDrop` is set. It is set for packets, whereas streams wait for room.
+   * queue is full and `mayDrop` is set. Packets may be dropped, whereas streams wait for room.
    */
   #queue(from: string, bytes: number, nowMs: number, mayDrop: boolean): number {
     const { bandwidth, queueBytes } = this.options;
@@ -159,8 +161,8 @@ export class Network {
   }
 
   /**
-   * Decides whether a new stream breaks, and during whose message: 0 = that of the side that opened it, 1 =
-   * the answer, -1 = it does not break.
+   * Decides whether a new stream will break. Returns 0 if it breaks during the opener's message, 1 if it breaks during
+   * the answer, and -1 if it does not break.
    * @internal
    */
   brokenSide(): 0 | 1 | -1 {

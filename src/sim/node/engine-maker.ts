@@ -14,9 +14,11 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial capacity of the name store. It is large so that the store rarely has to grow, because growing interrupts a
- * merge of member updates. Each backend has its own store. A run with mixed backends would thus be interrupted at other
- * moments than a run with one backend, and the two runs would differ.
+ * Initial capacity of the name store. It is large so that the store rarely has to grow, because growing can make a run
+ * depend on the backend.
+ *
+ * Growing interrupts a merge of member updates. Each backend has its own store, so a run with mixed backends would be
+ * interrupted at different moments than a run with one backend.
  */
 const NAMES_MIN = 1024;
 

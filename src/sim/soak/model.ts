@@ -19,9 +19,11 @@ export interface Version {
 export type Cells = ReadonlyMap<string, string>;
 
 /**
- * The reference model: what each reader may see of a map, or of the registry. A cell is a shared key, a key of an
- * owner, an element of a set, a register, a counter or an instance. The model knows nothing of replication: the
- * versions of a cell are totally ordered, and each has a deadline (`dueMs`) by which all readers must see it.
+ * The reference model: what each reader may see of a map, or of the registry. It tracks cells. A cell is a shared key,
+ * a key of an owner, an element of a set, a register, a counter or a registry instance.
+ *
+ * The model knows nothing of replication. The versions of a cell are totally ordered, and each has a deadline (`dueMs`)
+ * by which all readers must see it.
  */
 export class Model {
   readonly #cells = new Map<string, Version[]>();
@@ -40,8 +42,9 @@ export class Model {
   }
 
   /**
-   * True when a write of this cell by `member` is certain to be ordered after all its versions, despite clock skew:
-   * each version is either the member's own, or must have reached it by now.
+   * True when a new write by `member` is certain to win against all existing versions of this cell, despite clock skew.
+   * That is so when the member has seen each version: either it wrote the version, or the version's deadline has
+   * passed.
    */
   mayWrite(id: string, member: string, nowMs: number): boolean {
     return (this.#cells.get(id) ?? []).every(({ by, dueMs }) => by === member || dueMs <= nowMs);

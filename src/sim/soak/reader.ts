@@ -37,8 +37,8 @@ export class Mirror {
   }
 
   /**
-   * Describes a cell in which this mirror has differed from the map for more than `lagMs`. Some lag must be allowed,
-   * because the event for an expiry comes after the value has expired.
+   * Describes a cell in which this mirror differs from the map (`state`), or returns undefined. A cell that is gone
+   * from the map may stay in the mirror for `lagMs`, because the event for an expiry comes after the value has expired.
    */
   problemOf(state: Cells, nowMs: number, lagMs: number): string | undefined {
     const differedMs = new Map<string, number>();

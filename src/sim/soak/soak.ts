@@ -46,8 +46,8 @@ interface Member {
 interface Ending {
   readonly name: string;
   /**
-   * The versions that remove the member's cells, each with a delay in ms. A version is due that long after all members
-   * have noticed that this member has ended.
+   * The versions (model.ts) that stand for the removal of this member's records, each with a delay in ms. The delay
+   * starts once no member lists this one any more. When it is over, all readers must see the removal.
    */
   readonly versions: readonly (readonly [Version, number])[];
 }

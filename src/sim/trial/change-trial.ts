@@ -48,8 +48,8 @@ interface Change {
 /** Packets per member and update. */
 const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
 /**
- * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` allows for the gossip that
- * the update's origin sends itself, and for the copy through a zone's second relay. `probes` allows for extra probes.
+ * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` covers the gossip from the
+ * member that made the update, and the duplicate that a zone's second relay forwards. `probes` covers extra probes.
  */
 const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
 /**
@@ -87,7 +87,7 @@ function draw(seed: number): ChangeSetting {
 
 /**
  * One run that makes each kind of change once. It checks that every member gets each change soon, and at a cost of
- * about one packet. `setting` overrides the values that are drawn from the seed.
+ * about one packet per member. `setting` overrides the values that are drawn from the seed.
  */
 export async function runChangeTrial(
   seed: number,
@@ -137,11 +137,9 @@ class ChangeTrial {
   readonly #prefix: string;
   /** The member that receives nothing, and until when. */
   #gap = { name: '', untilMs: 0 };
-  /**
-   * `#others` counts the packets so far for which isBareProbe() is false. `#idleOthers` is the rate of such packets in
-   * the idle cluster, per member and second.
-   */
+  /** The number of packets so far, not counting heartbeats and probe messages without updates (isBareProbe()). */
   #others = 0;
+  /** How fast `#others` grows in the idle cluster, per member and second. */
   #idleOthers = 0;
   readonly #problems: string[] = [];
 
@@ -273,8 +271,9 @@ class ChangeTrial {
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // Count probes only in runs without loss, and add their allowance only there. Lost packets cause extra probes that
-    // have nothing to do with the change, and their number varies by more than the change costs.
+    // Probes count towards the cost, and raise the limit, only in runs without packet loss. Lost packets cause extra
+    // probes that have nothing to do with the change. Their random variation would be larger than the cost of the
+    // change.
     const countsProbes = loss === 0 && !hasGap;
     const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
     const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);

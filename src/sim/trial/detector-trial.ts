@@ -10,8 +10,8 @@ const SEEDS = 3;
 const PARTITION_MS = 30_000;
 const HEAL_MS = 60_000;
 /**
- * The pause around each fault, ms. It lets delayed suspect and dead messages arrive, and outlasts flap damping, which
- * lengthens suspicions after many members have returned (protocol §24.3).
+ * The quiet time around each fault, ms. It lets delayed suspect and dead messages arrive. It also lets flap damping
+ * wear off, which lengthens suspicions after many members have returned (protocol §24.3).
  */
 const CALM_MS = 11_000;
 
@@ -50,8 +50,8 @@ function drawSetting(seed: number): DetectorSetting {
   const members = 6 + random.below(pick(7, 7, 35));
   const faults = [pick(...FAULTS), pick(...FAULTS)];
   return {
-    // Restarts test accusations of the old process that arrive late. That needs a cluster large enough to forward
-    // updates through slice leaders (protocol/fast/slice-leaders.ts).
+    // The fault 'restarts' tests what happens when an accusation against a member's old process arrives late. That
+    // needs a cluster large enough to forward updates through slice leaders (protocol/fast/slice-leaders.ts).
     members: faults.includes('restarts') ? 40 : members,
     faults,
     duplication: pick(0, 0, 0.3),

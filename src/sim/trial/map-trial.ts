@@ -46,9 +46,9 @@ function draw(prng: Prng): MapParameters {
       ownerTtlMs: pick([5000, 20_000, 60_000]),
       gossipFanout: pick([0, 2, 3]),
       strategy: pick(['checksumFirst', 'checksumFirst', 'checksumFirst', 'range', 'merkle']),
-      // A node may return with an old write that nobody else has seen, after the key was deleted and its tombstone
-      // collected. The deleted value then comes back, unless the node meets a retention site, which is one of the few
-      // nodes that keep a dormant copy of the tombstone. That is a known limit of the method.
+      // A retention site is a node that keeps a dormant copy of a collected tombstone. With only a few sites, a deleted
+      // value can come back, which is a known limit of the method. It happens when a node returns with an old write
+      // that nobody else has seen, and meets no retention site of that key.
       retentionSites: pick([4, NODES_MAX]),
       packetBytes: pick([512, 1200]),
     },

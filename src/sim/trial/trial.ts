@@ -158,9 +158,9 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // A member refutes a forged update by raising its incarnation, possibly very far. Wait until all nodes have caught
-    // up with it. A node raises its copy by at most LEAP_MAX per exchange and gossips each step, so the cluster is not
-    // quiet before then.
+    // A member refutes a forged update by raising its incarnation, possibly very far. Other nodes catch up with that
+    // incarnation in steps of at most LEAP_MAX, one per exchange, and gossip each step. So wait until all have caught
+    // up, because the cluster is not quiet before then.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);

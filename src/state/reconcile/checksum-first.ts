@@ -26,8 +26,8 @@ const FLAG = {
 } as const;
 const FLAGS_ALL = 15;
 /**
- * A threshold for the number of differing records divided by the number of writers. Above it, comparing the versions of
- * all writers is cheaper than the full comparison.
+ * When more records than this differ per writer, on average, comparing the versions of all writers is cheaper than the
+ * full comparison.
  */
 const MANY_PER_WRITER = 1 / 16;
 
@@ -55,8 +55,9 @@ interface Checksums {
 }
 
 /**
- * The default strategy of a map. It compares checksums first, so two equal stores exchange only two short
- * messages (Demers et al. 1987, §1.4). Then it chooses a strategy that suits the difference:
+ * The default strategy of a map. It compares checksums first, so two equal stores exchange only two short messages
+ * (Demers et al. 1987, §1.4). If they differ, it runs other strategies as stages. The stage of versions compares which
+ * sequence numbers of each writer the stores have seen. The full comparison compares all records.
  *
  *   opener     sums of records and of versions
  *   acceptor   answers "equal", or opens a stage: versions when those differ and writers are few, else the
@@ -130,8 +131,9 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // Resume the full comparison if the stage of versions was incomplete or moved no record. In the second case, the
-      // difference must lie among writes that both sides have already seen.
+      // Resume the full comparison that we set aside (`#kept`) if the stage of versions was incomplete, or if it
+      // transferred no record. In the second case, the stores must differ in writes that both have already seen, and
+      // versions cannot show that.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }
@@ -150,8 +152,9 @@ export class ChecksumFirstConversation implements Conversation {
     const { log } = this.#store;
     const isAnswer = (theirs.flags & (FLAG.equal | FLAG.foreign)) !== 0;
     const isAfter = (theirs.flags & FLAG.afterVersions) !== 0;
-    // Our peer may send sums unasked only at the start and after the stage of versions, once each. It may send an
-    // answer to sums only while we wait for one. Otherwise the two sides could continue for ever.
+    // Refuse a message that is out of turn, or the two sides could continue for ever. An answer to our checksums is in
+    // turn only while we wait for one. The peer's own checksums are in turn once at the start, and once after the stage
+    // of versions (`isAfter`).
     const isInTurn = isAnswer
       ? this.#isWaiting
       : isAfter
@@ -172,9 +175,9 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply, isDone: isAfter, refused: undefined };
     }
     const isCovered = isSame(theirs.versions, log.sum);
-    // Normally the exchange ends only if both the records and the versions are equal. But after a complete comparison
-    // of versions, equal records are enough. The versions may never match, because a tombstone that one side has
-    // already collected counts in the versions of one side only.
+    // Normally the exchange ends only if both the records and the versions (`isCovered`) are equal. But after a
+    // complete comparison of versions, equal records are enough. The versions may never match: if one side has already
+    // collected a tombstone, the other side cannot receive that write any more.
     const isEnough = isCovered || (isAfter && !this.#stages.get(versions.id)?.needsFull);
     if (isSame(theirs.records, rootOf(this.#store)) && isEnough) {
       this.#isOver = true;

@@ -1,10 +1,8 @@
 import type { Cover, WriterLogView, WriterVersion } from './port.ts';
 
-/**
- * Upper estimates of encoded sizes, bytes. VERSION_BYTES is for a WriterVersion without its writer's name and its runs
- * (`ahead`). RUN_BYTES is for each run.
- */
+/** An upper estimate of a WriterVersion's encoded size, bytes, without the writer's name and without `ahead`. */
 const VERSION_BYTES = 20;
+/** An upper estimate of the encoded size of one run in `ahead`, bytes. */
 const RUN_BYTES = 8;
 
 /**
@@ -54,9 +52,9 @@ export function versionBytes({ writer, ahead }: WriterVersion, runsMax: number):
 }
 
 /**
- * Chooses as many versions as fit into `capacity` bytes. The writers in `first`, whose records this exchange has moved,
- * come first. The other writers follow from an offset that `salt` chooses, so that every writer's version is sent in
- * some exchange.
+ * Chooses as many versions as fit into `capacity` bytes. It begins with the writers in `first`, which are those whose
+ * records this exchange has transferred. The other writers follow, starting at an offset that depends on `salt`, so
+ * that every writer's version is sent in some exchange.
  */
 export function versionsToSend(
   log: WriterLogView,

@@ -36,10 +36,10 @@ interface Part {
 }
 
 /**
- * An index over the hash space that knows count and sum of every range. It is a radix tree in typed arrays,
- * whose inner nodes contain the count and sum of everything below them. Positions are bits of a keyed hash.
- * So they are evenly spread whoever chooses the keys, and the tree needs no balancing. (Therefore this is no
- * B-tree.)
+ * An index of records by position, which is the keyed hash of a record's key. For every range of positions, it knows
+ * the number of records and the sum of their fingerprints. It is a radix tree in typed arrays, whose inner nodes
+ * contain the count and sum of everything below them. Positions are evenly spread whoever chooses the keys, so the tree
+ * needs no balancing and need not be a B-tree.
  *
  *   top tree, depth 0 to 8 ──> 256 parts ──> each a binary tree over its buckets ──> chains of 2 to 4 slots
  *

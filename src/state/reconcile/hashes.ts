@@ -48,9 +48,11 @@ export class HashedEntry implements StateEntry {
 
 /**
  * The hashes of one map, with a secret key of 128 bits. Without the secret, an attacker who chooses keys and values
- * cannot make two records with equal hashes, or two different sets of records with equal sums (see Meyer's section on
- * adversarial inputs). It uses SipHash-2-4 for data that an attacker can choose. The bulk of a value uses XXH3 with a
- * secret seed, because that hash only has to distinguish two values of the same write.
+ * cannot make two records with equal hashes, or two different sets of records with equal sums (see the section on
+ * adversarial inputs in Meyer, SRDS 2023).
+ *
+ * Data that an attacker can choose is hashed with SipHash-2-4. The exception is the bulk of a value, which is hashed
+ * with XXH3 and a secret seed. That is enough, because this hash only has to distinguish two values of the same write.
  *
  * Results are left in fields, so that hashing allocates nothing.
  */

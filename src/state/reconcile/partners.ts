@@ -4,10 +4,10 @@ import type { Prng } from '../../util/prng.ts';
  * Chooses the member for the next exchange. A uniform choice spreads updates fastest, but preferring near members
  * reduces long-distance traffic (Demers et al. 1987, §3).
  *
- * There are two ways to prefer near members; `a` is the `exponent`. In the first, a member's chance is proportional to
- * distance^-a, which suits sites that are evenly spread along lines. The second replaces the distance d by Q(d), the
- * number of candidates within that distance, and suits any layout. The authors used the second. With a = 2, it cut the
- * traffic on their transatlantic link to a thirtieth, and less than doubled the time to reach everybody.
+ * There are two ways to prefer near members. In the first, a member's chance is proportional to distance^-exponent,
+ * which suits sites that are evenly spread along lines. The second (`isByCount`) replaces the distance d by Q(d), the
+ * number of candidates within that distance, and suits any layout. The authors used the second, with the exponent 2. It
+ * cut the traffic on their transatlantic link to a thirtieth, and less than doubled the time to reach everybody.
  */
 export interface PartnerChoice {
   /**

@@ -60,8 +60,9 @@ export class PeelBackConversation implements Conversation {
   readonly #entriesMax: number;
   #batchBytes = FIRST_BYTES;
   /**
-   * Our position in the store's list of recent changes (RecentView). Each record with this stamp or a later one has
-   * been sent, or has arrived since the exchange began.
+   * Our position in the store's list of recent changes (RecentView), which we walk from newest to oldest. The list
+   * numbers its changes with increasing stamps. Each record with this stamp or a later one has been sent, or has
+   * arrived since the exchange began.
    */
   #before: number;
   #isDry = false;

@@ -96,10 +96,11 @@ export interface ApplyResult {
   /** The number of entries that exceeded a limit of the store, or were impossible (a clock too far ahead). */
   readonly refused: number;
   /**
-   * Indices of the entries that this store knows to be deleted or expired. It knows that when it covers the write (see
-   * WriterVersion) but no longer has the key: the key's tombstone must have been collected, here or at the member that
-   * reported the coverage. These entries are refused, and the sender is asked to discard its copies. This makes it safe
-   * to collect tombstones.
+   * Indices of the entries that this store knows to be deleted or expired. These entries are refused, and the sender is
+   * asked to discard its copies. This makes it safe to collect tombstones.
+   *
+   * The store infers a deletion when it covers the write (see WriterVersion) but no longer has the key. The key's
+   * tombstone must then have been collected, here or at the member that reported the coverage.
    *
    * The inference holds only if coverage is accurate. So a store covers a write only in three cases: it has accepted
    * the write, an exchange has reported it in a Cover, or the store's own rules have removed it (an expired value, or a
@@ -260,9 +261,11 @@ export interface Conversation {
   begin(nowMs: number): Uint8Array;
   receive(nowMs: number, message: Uint8Array): Turn;
   /**
-   * Call this after a reply. It returns a further message that is sent without waiting for an answer, or undefined.
-   * Call it until it returns undefined, but not necessarily in one turn: between two calls the event loop can run and
-   * the stream can drain. So a large transfer is limited by bandwidth, not by round trips.
+   * Returns a further message to send after a reply, without waiting for an answer. So a large transfer is limited by
+   * bandwidth, not by round trips.
+   *
+   * After each reply, call this until it returns undefined. Between two calls you may let the event loop run and the
+   * stream drain.
    */
   next(nowMs: number): Uint8Array | undefined;
 }

@@ -32,8 +32,8 @@ export interface RangePlan {
   readonly name: string;
   readonly id: number;
   /**
-   * Maximum number of children of the root in an opening message, as a power of two. 0 = an opening contains only the
-   * root, and `splitBits` is used for the root too.
+   * The opening message splits the whole hash space (the root) into at most 2^openBits ranges. The value 0 is special:
+   * the root then has 2^splitBits children, like any other range.
    */
   readonly openBits: number;
   /** Number of children of any node other than the root, as a power of two. */
@@ -243,8 +243,9 @@ export class RangeConversation implements Conversation {
   }
 
   /**
-   * Adds the sums of the root's children to the opening message. It uses no more children than are needed to reach
-   * ranges that are small enough to list, unless the plan fixes their number (`openBits` 0).
+   * Splits the whole hash space into ranges, and adds their sums to the opening message. It makes just enough ranges
+   * that each is small enough to list (`leafItems`), but at most 2^openBits. If `openBits` is 0, it always makes
+   * 2^splitBits ranges.
    */
   #open(draft: RangeDraft): void {
     const { openBits, splitBits, leafItems } = this.#plan;
@@ -381,8 +382,8 @@ export class RangeConversation implements Conversation {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
     }
     // Nothing is left to send or to request. The acceptor always replies, so that the opener learns that the exchange
-    // is over. The opener normally ends without a reply. It replies only if the records are equal but the coverage
-    // differs, to report its own. Coverage is the set of writes that a store has seen (coverage.ts).
+    // is over. The opener replies in only one case: the records are equal, but the two stores differ in coverage, which
+    // is the set of writes that a store has seen (coverage.ts). Its reply then reports its own coverage.
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);
@@ -442,8 +443,8 @@ function idOf(ids: Uint32Array, at: number, idWords: number): number {
 }
 
 /**
- * Estimates the number of differing records from how many sub-ranges in the peer's opening message have a different
- * sum. The formula corrects for several differences that fall into the same sub-range.
+ * Estimates the number of differing records. It counts the sub-ranges whose sum in the peer's opening message differs
+ * from ours. The formula then corrects for several differences that fall into the same sub-range.
  */
 function differencesIn(plan: RangePlan, store: ReconcileStore, salt: number, opening: Uint8Array): number {
   const message = decodeRange(plan.id, opening, plan);

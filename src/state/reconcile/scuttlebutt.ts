@@ -201,8 +201,8 @@ export class ScuttlebuttConversation implements Conversation {
       const from = spans[i] as number;
       const to = spans[i + 1] as number;
       width += to - from;
-      // Report no coverage for a span that starts below `gc`. We may have collected its tombstones and cannot send
-      // them. If we claimed to have sent everything, the peer would not notice that it has missed those deletions.
+      // Do not tell the peer that it has all writes of a span that starts below `gc`. We may have collected tombstones
+      // in that span, and so cannot send them. The peer would then never notice that it has missed those deletions.
       if (from >= gc) this.#covers.push({ writer, from, to });
     }
     const count = Math.min(width, log.countAfter(writer, spans[0] as number));
@@ -303,9 +303,11 @@ export class ScuttlebuttConversation implements Conversation {
 
   /**
    * Adds the records that have changed here since we worked out what the peer lacks, except those that came from the
-   * peer. Such a record may have replaced one that we still had to send. We may report the replaced write as covered
-   * only once the peer has its replacement. If these records do not fit into the message, we report no coverage, and
-   * leave that to a later exchange.
+   * peer.
+   *
+   * Such a record may have replaced a write that we still had to send. We may tell the peer that it has seen ("covers")
+   * that write only once it has the replacement. So if these records do not fit into the message, we report no
+   * coverage, and leave that to a later exchange.
    */
   #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;

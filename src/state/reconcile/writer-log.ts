@@ -9,14 +9,14 @@ import { SequenceList } from './sequence-list.ts';
 const AHEAD_MAX = 256;
 
 /**
- * Once this many writers are known, we ignore reported coverage of an unknown writer. Such a writer is added only when
- * we store one of its records. A member could otherwise invent any number of writers.
+ * Once this many writers are known, a new writer is added only when we store one of its records. A member's mere report
+ * that it has seen a writer's sequences is then ignored. A member could otherwise invent any number of writers.
  */
 const WRITERS_MAX = 65_536;
 
 /**
- * The number of runs in `ahead` at which a writer counts as having too many gaps for a digest (`isGappy`). It is below
- * both AHEAD_MAX and the most runs that a digest lists (RUNS_MAX in scuttlebutt.ts).
+ * When a writer's `ahead` list has this many runs, the writer has too many gaps for a digest (`isGappy`). The value is
+ * below AHEAD_MAX, and also below the number of runs that a digest can list (RUNS_MAX in scuttlebutt.ts).
  */
 export const GAPS_MAX = 200;
 
@@ -182,9 +182,9 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Notes that we have collected the tombstone with this writer and the sequence `gc`. The writer's earlier tombstones
-   * then count as possibly collected too, but only this one write is marked as covered. The writer's `gc` never
-   * decreases.
+   * Notes that we have collected the tombstone that this writer wrote with the sequence `gc`. It marks that one write
+   * as seen (covered). It also raises the writer's `gc` field, which says that any of its tombstones up to that
+   * sequence may have been collected. That field never decreases.
    */
   collect(name: string, gc: number): void {
     this.cover(name, gc - 1, gc);

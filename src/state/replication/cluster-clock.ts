@@ -14,8 +14,9 @@ const TRIES = 3;
 /** An answer with a longer round trip than this is ignored, ms. Its sender was paused, so its time is stale. */
 const ROUND_TRIP_MAX_MS = 2000;
 /**
- * Without a majority, the time that has been in use the longest wins. These ages are measured over the network, so two
- * that differ by at most this many ms count as equal, and the member's name breaks the tie.
+ * When a vote on the time has no majority, the member that has used its time base the longest wins (see choose()).
+ * These durations are measured over the network, so two that differ by at most this many ms count as equal. The
+ * members' names then break the tie.
  */
 const SAME_AGE_MS = 250;
 /** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
@@ -252,8 +253,9 @@ export class ClusterClock {
 }
 
 /**
- * Chooses the time that most machines agree on. Without a majority, as between two members, it chooses the time that
- * has been in use the longest. So a member whose clock has jumped, or that has just started, adopts the other's time.
+ * Chooses the time that most machines agree on. There may be no majority, for example when two members disagree. It
+ * then follows the member that has gone the longest without a jump of its time (`sinceMs`). So a member whose clock has
+ * jumped, or that has just started, adopts the other's time.
  */
 function choose(own: Ballot, others: readonly Ballot[], electorate: number): number {
   const all = [own, ...others];

@@ -58,9 +58,9 @@ export class DeletionHistory {
   }
 
   /**
-   * Call this after comparing the map with a member. The member's deletion history is useful only from then on, because
-   * we must first have seen the writes that it refers to. `isOlder` is true when the member's replica has existed for
-   * longer than ours.
+   * Call this after comparing the map with a member. It may request that member's deletion history. The history is
+   * useful only after a comparison, because we must first have seen the writes that it refers to. `isOlder` is true
+   * when the member's replica has existed for longer than ours.
    */
   noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
     const isWanted =

@@ -88,8 +88,8 @@ export interface ExchangeOptions {
   /** Maximum size in bytes of a message that is sent as a packet. */
   readonly packetBytes: number;
   /**
-   * Sends a message. A `ticket` other than 0 means that more messages wait for this one, so the sender must report the
-   * result to sent(). `isDense` is true when `body` is already compressed.
+   * Sends a message. If `ticket` is not 0, further messages wait for this one, and the implementation must report the
+   * result to Exchanges.sent() with that ticket. `isDense` is true when `body` is already compressed.
    */
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
   /** Retransmits a packet, in a form that older versions ignore. */

@@ -14,8 +14,8 @@ const OVERDUE_INTERVALS = 2;
  * when all members write.
  *
  * So while many members write, they send their records to a single member, the hub, which forwards them to everybody in
- * full packets. The hub is the first member by name. It forwards nothing while its program is blocked, so each writer
- * checks that its own records come back from the hub.
+ * full packets. The hub is the first member by name. A hub whose program is blocked cannot forward anything, so each
+ * writer checks that its own records come back from the hub.
  */
 export class HubRoute {
   readonly #node: string;

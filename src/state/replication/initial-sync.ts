@@ -3,8 +3,8 @@ import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparis
 import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
- * A replica of this age, ms, is assumed to have found the other replicas. After a comparison with an older replica, a
- * replica counts as being that old too.
+ * A replica that has existed for this long, ms, is assumed to have found the other replicas. A new replica inherits the
+ * age of an older one after it has been compared with it.
  */
 const ESTABLISHED_MS = 10_000;
 /** Two copies of a map count as equally new when they were opened within this many ms of each other. */
@@ -83,9 +83,9 @@ export class InitialSync {
   }
 
   /**
-   * Returns the members that we ask for the map although they have not announced it. We do so when few members are
-   * known to have the map. Then even a member that opened it a moment ago matters, and its announcement may still be on
-   * its way.
+   * Returns the members that we ask for the map although they have not announced that they have it. We ask them only
+   * while fewer than MEMBERS are known to have the map. One of them may have opened it a moment ago, with its
+   * announcement still on the way, and with so few replicas each one matters.
    */
   unheard(nowMs: number): string[] {
     if (this.#waiting.length === 0 || this.#peers.nearest.length >= MEMBERS) return [];
@@ -127,8 +127,9 @@ export class InitialSync {
 
   /**
    * Returns a member that disappeared in the middle of its transfer to us, so that we may lack some of its records.
-   * Such a member no longer counts once we have completed a comparison with another replica that already existed when
-   * the oldest of the transferred records was written.
+   *
+   * The member is no longer returned once we have completed a comparison with a replica that is old enough to replace
+   * it. That replica must be older than all records that the member had sent us.
    */
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {

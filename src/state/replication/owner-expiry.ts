@@ -24,9 +24,9 @@ export interface OwnerExpiryPort {
 }
 
 /**
- * Removes an owner's records `ttlMs` after the owner has failed or left, which is called its end. Only the member list
- * decides whether an owner is alive. A member that starts later has not seen the end, so it asks the others for its
- * time. All members then remove the records at the same time:
+ * Removes an owner's records `ttlMs` after the owner's end, that is, after it has failed or left. Only the member list
+ * decides whether an owner is alive. A member that starts later has not seen the end, so it asks the others when that
+ * was. All members then remove the records at the same time. The messages for this are:
  *
  *   request   count, (length and name) ...
  *   answer    count, (length and name | for how long it has been absent, ms | 1 if that is exact) ...
@@ -135,8 +135,9 @@ export class OwnerExpiry {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
     const peer = this.#port.peers.get(owner);
     if (!peer?.isLive) return false;
-    // Once the records have expired here, accept records of this owner again. If another member still has some, their
-    // generation shows which process they belong to.
+    // The owner's current process wrote the records if their generation (when their writer opened the map) is not
+    // before its start. Also return true once the old records have expired here, so that we accept this owner's records
+    // again. If another member then sends us old ones, their generation gives them away.
     return absence?.isExpired === true || this.#store.generationOfOwner(owner) >= (peer.startedMs ?? 0);
   }
 

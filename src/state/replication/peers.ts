@@ -76,8 +76,9 @@ export class PeerTracker {
   note(member: MemberLike): boolean {
     const { name } = member;
     if (member.replicates) this.#changed.set(name, member);
-    // The event says that the member has no maps. Ignore it if it is about another live member that is not a peer, and
-    // not about to become one. Such a member becomes a peer only through a later event or a record that it writes.
+    // The event says that the member has no maps. Read the table again if the member is not alive, is this node, is a
+    // peer, or has a pending change. Any other member can be ignored: it becomes a peer only through a later event or a
+    // record that it writes.
     else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
       this.#changed.set(name, undefined);
     return this.#changed.has(name);

@@ -89,8 +89,8 @@ export class Replica {
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
   /**
-   * The baseline for detecting that the number of members that share this map has doubled. It is that number at the
-   * last doubling, or the lowest number since then.
+   * The baseline for detecting that the number of peers of this map has doubled. It is set to the number of peers at
+   * each doubling, and whenever that number falls below it.
    */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
@@ -109,9 +109,9 @@ export class Replica {
   /** The number of records that exchanges have sent. */
   #sent = 0;
   /**
-   * After a snapshot was restored: the slots of the records that exchanges have sent since. The exchange partners
-   * lacked these records, so we spread them to all members after the next complete exchange. undefined at all other
-   * times.
+   * The slots of the records that our exchanges have sent since a snapshot was restored. The exchange partners lacked
+   * these records, so we spread them to all members after the next complete exchange. undefined unless a restore is
+   * waiting for that exchange.
    */
   #lacked: Set<number> | undefined;
   /** Bytes that were sent on request since the last tick. */
@@ -199,9 +199,10 @@ export class Replica {
   }
 
   /**
-   * Starts an exchange because `peer` has reported a checksum that differs from ours. `peer` is '' when our checksum
-   * has changed but our ring neighbour does not have the map. The exchange is then with the next member on the ring
-   * that has it.
+   * Starts an exchange because `peer` has reported a checksum that differs from ours.
+   *
+   * An empty `peer` means that our checksum has changed, but our neighbour on the heartbeat ring cannot compare it
+   * because it does not have the map. The exchange is then with the next member on the ring that has the map.
    */
   repair(nowMs: number, peer: string): void {
     this.#noteMessage(nowMs, peer);
@@ -536,8 +537,9 @@ export class Replica {
    */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;
-    // Fold only up to the time for which we have all writes. After a short uptime, or with an old snapshot, we may lack
-    // parts that other members have.
+    // `knownMs` is the time up to which we have all writes. That is the present if our deletion history spans the whole
+    // retention time. Otherwise it is the time of the restored snapshot, or 0 without one. Fold only up to `knownMs`,
+    // because other members may have later parts that we lack.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
     if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));

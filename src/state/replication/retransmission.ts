@@ -6,14 +6,15 @@ const FIRST_TIMEOUT_MS = 200;
 const NUMBERS = 7;
 
 /**
- * Makes the packets of one exchange reliable (docs/internals/wire.md §11). The side that waits repeats its last packet,
- * and the other side recognizes a repetition by the packet's number. The opening, streams and all messages of older
- * versions have the number 0.
+ * Makes the packets of one exchange reliable (docs/internals/wire.md §11). The side that waits for an answer repeats
+ * its last packet, first after 200 ms and then with exponential backoff. If it has sent its turn over streams, it
+ * repeats only a packet with the exchange's id and flags.
  *
- * Other packets are numbered 1 to 7, cyclically. The first repetition comes after 200 ms, and later ones with
- * exponential backoff. A side that has sent its turn over streams repeats only a packet with the exchange's id and
- * flags. A repetition for a finished exchange is answered with that exchange's last packet, and one for an unknown
- * exchange with `busy`.
+ * The other side recognizes a repetition by the packet's number. Packets are numbered 1 to 7, cyclically. The number 0
+ * is for the opening message, for messages on streams, and for all messages of older versions.
+ *
+ * A repetition for a finished exchange is answered with that exchange's last packet. A repetition for an unknown
+ * exchange is answered with `busy`.
  */
 export class Retransmission {
   /** The time at which poll() next has a packet to resend. */

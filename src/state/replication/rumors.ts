@@ -82,8 +82,8 @@ export class RecordRumors {
 
   /**
    * Builds up to `most` packets for each of `peers`. Records with the most remaining transmissions are packed first.
-   * Each packet is built once and sent to several peers; their number depends on the remaining transmissions of the
-   * packet's first record. `send` must copy the packet.
+   * Each packet is built once, and sent to as many peers as its first record has transmissions left. `send` must copy
+   * the packet.
    */
   pack(
     capacity: number,

@@ -16,11 +16,9 @@ const PACKETS_MAX = 16;
 const DIRECT_MAX = 32;
 /** A list with the pseudo receiver '', which stands for our own engine. The engine forwards to the slice leaders. */
 const SLICES = [''];
-/**
- * A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. In a small cluster that
- * is raised to one copy for each other member, but not beyond SEND_TO_ALL_MAX copies.
- */
+/** A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. */
 const RETRANSMIT_MULT = 4;
+/** In a small cluster, a record is gossiped at least once per other member. This constant caps that minimum. */
 const SEND_TO_ALL_MAX = 8;
 /**
  * When more than BURST_RECORDS records are queued, we forward each record of another member only BURST_TIMES times.
@@ -60,9 +58,11 @@ interface SpreaderPort {
 }
 
 /**
- * Sends the new records of a map to other members. Where the ring's heartbeats compare the map's checksum, a missed
- * record is detected and repaired. There the record's origin sends it to each member only once (protocol §25).
- * Otherwise every member gossips the record. A packet is encoded once for all its receivers.
+ * Sends the new records of a map to other members, in one of two ways. If the heartbeats between ring neighbours carry
+ * the map's checksum, a missed record is detected and repaired. The record's origin then sends it to each member only
+ * once (protocol §25). Otherwise every member gossips the record.
+ *
+ * In both cases, a packet is encoded once for all its receivers.
  */
 export class Spreader {
   /** The message whose records the store is currently applying. The caller sets this field while it applies them. */
@@ -223,8 +223,10 @@ export class Spreader {
 
   /**
    * True when we have to spread a record in our zone. That is so when it was relayed to us as the hub (hub-route.ts),
-   * or came from another zone. It is also so when its writer gossips it to us and is not a known peer yet. A writer's
-   * first record can overtake its announcement of maps, and until that arrives we do not know its zone.
+   * or came from another zone.
+   *
+   * It is also so when its writer gossips it to us and is not a known peer yet, because that writer may be in another
+   * zone. We learn its zone only with its announcement of maps, which its first record can overtake.
    */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (

@@ -11,9 +11,9 @@ const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */
 const GRACE_INTERVALS = 40;
 /**
- * Collection waits for a failed member only while the number of tombstones is at most this share of the limit
- * `records`. (We wait by not publishing our checksum, which stops all members from collecting.) Releases up to 0.3.0
- * count tombstones against that limit, so a longer wait could fill their maps.
+ * We delay collection for a failed member only while the number of tombstones is at most this share of the limit
+ * `records`. Releases up to 0.3.0 count tombstones against that limit, and our delay could fill their maps. It affects
+ * them because we delay by withholding our checksum, which stops all members from collecting.
  */
 const AWAITED_SHARE = 0.1;
 /**

@@ -36,11 +36,9 @@ export class Capacity {
   #tombstones = 0;
   #tombstoneBytes = 0;
   #horizons = 0;
-  /**
-   * `sharedRecords` counts the records that stay when their writer is gone, that is, all except owned records and
-   * horizons. `sharedValues` counts the values among them.
-   */
+  /** The number of records that stay when their writer is gone: all except owned records and horizons. */
   sharedRecords = 0;
+  /** How many of `sharedRecords` are values, as opposed to tombstones. */
   sharedValues = 0;
 
   constructor(limits: MapLimits) {

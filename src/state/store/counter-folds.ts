@@ -6,8 +6,8 @@ import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './recor
 import { KIND } from './record-table.ts';
 
 /**
- * A counter is folded (see CounterFolds) only when at least this many of its parts are retired, that is, have not been
- * written for the retention time. A counter with fewer is exact whatever happens.
+ * A counter is folded (see CounterFolds) only when at least this many of its parts have not been written for the
+ * retention time. A counter with fewer such parts keeps them all, so folding can never make its value inexact.
  */
 export const FOLDED_MIN = 32;
 /** The shortest time for which parts are kept, ms, even when `retentionMs` is less. */

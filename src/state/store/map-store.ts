@@ -165,8 +165,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a record again under our writer name. It gets `stamp`, or else the clock's next stamp. With `stamp`, the
-   * record's expiry time moves by as much as its timestamp does.
+   * Writes a record again under our writer name. Without `stamp`, it gets the clock's next stamp and keeps its expiry
+   * time. With `stamp`, it gets that stamp, and its expiry time moves by as much as its timestamp does.
    */
   rewrite(slot: number, stamp?: Stamp): void {
     const { key, kind, timeMs, value } = copyEntry(this.read(slot));
@@ -498,9 +498,10 @@ export class MapStore implements ReconcileStore {
 
   /**
    * Reactivates a dormant tombstone when an old version of its key arrives (Demers et al. 1987, §2.3). We write the
-   * tombstone again under our own writer name. Its new stamp is the smallest one after the original stamp. The original
-   * stamp itself would not do, because equal stamps are ordered by writer name. Under our name, the tombstone could
-   * then lose against a value that it had beaten before, and the deleted value would come back.
+   * tombstone again under our own writer name, with the smallest stamp after its original one.
+   *
+   * The original stamp would not do, because records with equal stamps are ordered by writer name. Under our name, the
+   * tombstone could then lose against a value that it had beaten before, and the deleted value would come back.
    */
   #awaken(entry: StateEntry): boolean {
     const { key } = entry;

@@ -20,9 +20,9 @@ export class OwnWriters {
     const written = this.#sequences.get(writer) ?? 0;
     const seen = this.#log.version(writer);
     if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };
-    // Other members claim to have seen sequences of this writer that we have not used. Either a member is malicious, or
-    // this machine was restored from an old state. They would drop our next write as already seen, so switch to a new
-    // writer name.
+    // Other members claim to have seen sequences of this writer that we have not used. They would drop our next write
+    // as already seen, so switch to a new writer name. This happens when a member is malicious, or when this machine
+    // was restored from an old state.
     this.#generation = Math.max(wallMs, this.#generation + 1);
     return this.next(space, wallMs);
   }

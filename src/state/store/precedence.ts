@@ -32,8 +32,9 @@ export function isAhead({ timeMs, kind, value }: StateEntry, limitMs: number): b
 }
 
 /**
- * True when a new record replaces the stored one. A stored record may be stamped after `limitMs`, because this
- * machine's clock was ahead. Any record with an acceptable stamp replaces such a record.
+ * True when the new record `entry` replaces the stored record `held`. Normally supersedes() decides. But if only one of
+ * the two is stamped after `limitMs` (see isAhead()), that one loses. The stored record can have such a stamp because
+ * this machine's clock was ahead.
  */
 export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): boolean {
   const isHeldAhead = isAhead(held, limitMs);

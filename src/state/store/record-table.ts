@@ -14,8 +14,8 @@ const PAGE = 1 << PAGE_BITS;
 const MASK = PAGE - 1;
 
 /**
- * The layout of a record's row, which fills one cache line. These constants are the indexes of its fields in the views
- * `numbers` and `words`.
+ * The layout of a record's row, which fills one cache line. NUMBER holds the indexes of its Float64 fields
+ * (Page.numbers), and WORD those of its Uint32 fields (Page.words). `stride` is the length of a row in each view.
  */
 const NUMBER = { sequence: 0, timeMs: 1, stride: 8 } as const;
 const WORD = {

@@ -2,17 +2,17 @@ import { BoundedMap } from '../../util/bounded-map.ts';
 import type { Cover, StateEntry } from '../reconcile/port.ts';
 import type { WriterLog } from '../reconcile/writer-log.ts';
 
-/**
- * REFUSALS_MAX is the maximum number of writers with refused records. A writer is forgotten REFUSAL_MS after its last
- * refusal, because the refused record has been replaced by then.
- */
+/** The maximum number of writers whose refused records are remembered. */
 const REFUSALS_MAX = 4096;
+/** A writer is forgotten this long after its last refusal, ms. We assume that the record has been replaced by then. */
 const REFUSAL_MS = 600_000;
 
 /**
- * Remembers the lowest refused sequence of each writer, and keeps our coverage (reconcile/port.ts) below it. A record
- * is refused when it exceeds a limit or its writer's clock is too far ahead, but we may accept it later. A write that
- * we cover but do not store counts as deleted. So if we covered a refused record, we could never accept it.
+ * Keeps refused records from counting as seen. It remembers the lowest refused sequence of each writer, and lets our
+ * coverage (the writes that we have seen, reconcile/port.ts) grow only to just below that sequence.
+ *
+ * A record is refused when it exceeds a limit or its writer's clock is too far ahead, but we may accept it later. A
+ * write that we cover but do not store counts as deleted. So if we covered a refused record, we could never accept it.
  */
 export class Refusals {
   readonly #bySequence = new BoundedMap<string, { readonly sequence: number; readonly atMs: number }>(REFUSALS_MAX);

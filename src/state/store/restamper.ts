@@ -29,8 +29,9 @@ export class Restamper {
    */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
   /**
-   * Pending work for repair(). `byMs` is the size of the jump. If `trusted` is set, our writes after the sequences in
-   * it were stamped with a wrong time, and their stamps move forward by the jump.
+   * A jump of our time that repair() has yet to handle. `byMs` is its size. `trusted` is set if a clock vote has shown
+   * that our time was behind, and is then the value of `#trusted` at that moment. Our writes with later sequences have
+   * stamps that are too early, and repair() moves them forward by `byMs`.
    */
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /**
@@ -107,9 +108,11 @@ export class Restamper {
   }
 
   /**
-   * Defends the stored record `held` against an incoming `entry` with a later stamp. That stamp misleads if `entry` was
-   * written first and the time went back before `held` was written. `held` then stays and needs a new stamp. Returns
-   * true when `held` stays.
+   * Returns true when the stored record `held` must stay, although the incoming `entry` has a later stamp. That is so
+   * when `entry` was in fact written first, and the time went back before `held` was written.
+   *
+   * `held` then needs a new stamp. If it is ours, we rewrite it at once. Otherwise we defer `entry`, and give the
+   * writer of `held` WRITER_FIRST_MS to do so.
    */
   defend(nowMs: number, slot: number, held: StateEntry, entry: StateEntry): boolean {
     if (!this.#precedes(entry, held)) return false;

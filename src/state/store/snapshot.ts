@@ -74,9 +74,9 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // Write the deletion history after the records. A tombstone may be collected while the snapshot is being written. It
-  // can then be missing from both the records and the dormant tombstones, and only a history that is written last
-  // contains its deletion.
+  // Write the deletion history last, because a tombstone may be collected while the snapshot is being written. That
+  // tombstone can then be missing from both the records and the dormant tombstones in the file. Its deletion still
+  // appears in a history that is written after them.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
   // Early readers of this format do not know this frame, so it is omitted when it is empty.

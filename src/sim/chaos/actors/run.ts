@@ -126,9 +126,9 @@ export class ActorRun {
   }
 
   /**
-   * Waits until all hosts have noticed that a host was killed, but at most for that host's pause allowance. The
-   * allowance is the extra silence that members tolerate from a host that has paused before (protocol §24.7). This wait
-   * therefore counts as part of the fault, not of the recovery.
+   * Waits until no host lists the killed host `name` any more, but no longer than its pause allowance. The allowance is
+   * the extra silence that members tolerate from a host that has paused before (protocol §24.7). The members wait that
+   * long by design, so this time counts as part of the fault, not of the recovery.
    */
   async #whileExcused(name: string, pausedMs: number): Promise<void> {
     const testbed = this.#testbed;

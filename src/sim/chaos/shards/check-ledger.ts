@@ -11,8 +11,8 @@ interface Write {
 
 /**
  * Follows the contents of shards, and throws at the first violation. An acknowledged write may be missing in only two
- * cases: the process that held it has ended, or two copies of its shard had both answered calls and the loss was
- * reported.
+ * cases. In the first, the process that held it has ended. In the second, two copies of its shard had both answered
+ * calls, and the loss was reported.
  */
 export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge }: ShardSetup): void {
   const hasQuorum = (options.quorum ?? 1) > 1;
@@ -20,11 +20,9 @@ export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge 
   const outcomes = { acknowledged: new Set<string>(), refused: new Set<string>() };
   /** The host that gained each shard last. */
   const owners = new Map<number, string>();
-  /**
-   * `earlier` holds the shards' contents before the current faults began. `since` records whether these faults have
-   * split the cluster or ended a process.
-   */
+  /** The writes that the shards held before the current faults began. */
   let earlier = new Set<string>();
+  /** Whether the current faults have split the cluster, and whether they have ended a process. */
   let since = { isSplit: false, hasEnded: false };
   for (const entry of ledger) {
     switch (entry.type) {

@@ -39,8 +39,9 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     const zone = this.#zoneOf(name);
     const isKnown = simulation.nodes.has(name);
     const node = isKnown ? simulation.restart(name) : simulation.addNode(name, { seeds, ...(zone && { zone }) });
-    // With the default logger, which is `silentLogger` itself, warnings go to standard error. A copy of it is not
-    // recognized as the default, and so suppresses the warnings, which are expected here.
+    // Suppress warnings, which are expected here. `silentLogger` itself would not do that: it is the default logger,
+    // and a cluster that finds the default writes its warnings to standard error. A copy is not recognized as the
+    // default.
     node.logger = { ...silentLogger };
     const cluster = simulation.cluster(name);
     // Join explicitly, because a restarted node knows only the seeds of its first start, which may be gone.
