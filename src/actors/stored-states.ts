@@ -29,7 +29,10 @@ export interface StoredShard {
   readonly id: number;
   readonly clock: ShardClock;
   readonly idleMs: number;
-  /** Aborts when the shard closes. From then on, this host must not take the token back from the new owner. */
+  /**
+   * Aborts when the shard closes. From then on, this host must not acquire the shard's fencing token again, because
+   * that would take the token from the new owner.
+   */
   readonly signal: AbortSignal;
   /** True while a call of this key is still unanswered, which means that the key's state may not be committed yet. */
   isBusy(key: string): boolean;

@@ -7,7 +7,7 @@ import type { Clock } from '../util/clock.ts';
 /** Shortest timer, ms. */
 const TICK_MS_MIN = 5;
 
-/** What the maps of a node need from it. */
+/** What a node must provide to its maps. */
 export interface MapDriverPort extends MemberSource, MapProblems, Pick<ReplicatorOptions, 'kernel' | 'seed'> {
   readonly clock: Clock;
   /**

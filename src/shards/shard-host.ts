@@ -435,7 +435,10 @@ export class ShardHost {
     }
   }
 
-  /** Says why a host that is mismatched takes no part. */
+  /**
+   * Says why this host takes no shards: it is excluded, or its shard count or storage differs from that of the other
+   * hosts. Meaningful only while `isMismatched` is true.
+   */
   get mismatch(): string {
     const { hosts, record } = this.#context;
     if (this.#exclusion || record.count === hosts.view.count)

@@ -7,7 +7,10 @@ export type { StreamConnection } from './stream-connection.ts';
 export interface TransportHandlers {
   /** A datagram has arrived. `bytes` is only valid during the call. */
   packet(from: Address, bytes: Uint8Array): void;
-  /** @internal Instead of packet(), when the transport has removed label and encryption from a datagram already. */
+  /**
+   * @internal Called instead of packet() when the transport has already removed the datagram's label and decrypted it.
+   * `bytes` is the datagram as received, and `content` is the result.
+   */
   openedPacket?(from: Address, bytes: Uint8Array, content: Uint8Array): void;
   /** Called after a batch of packet() calls, before the event loop continues. */
   turn(): void;

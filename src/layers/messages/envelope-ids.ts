@@ -1,6 +1,6 @@
-/** An id is remembered at least this long, while there is space, ms. */
+/** Minimum time for which an envelope's id is remembered, ms. It may be forgotten sooner if a set is full. */
 const KEPT_MS = 90_000;
-/** Maximum number of ids in each of the two halves. */
+/** Maximum number of ids in each of the two sets of EnvelopeIds. */
 export const ENVELOPE_IDS_MAX = 131_072;
 
 /**

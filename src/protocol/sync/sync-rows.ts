@@ -30,7 +30,7 @@ const ROW_CHANGES = 1 / 16;
 const TURN_SLOTS = 16_384;
 /** Bytes of blocks that are written in one turn. */
 const TURN_BYTES = 128 * 1024;
-/** Bytes reserved in a message for everything except rows, including the lengths of the blocks. */
+/** Bytes reserved in a message for everything except the blocks of rows. */
 const OTHER_BYTES = 262_144;
 const BLOCK_HEAD_BYTES = 5;
 
