@@ -30,7 +30,7 @@ const ROW_CHANGES = 1 / 16;
 const TURN_SLOTS = 16_384;
 /** Bytes of blocks that are written in one turn. */
 const TURN_BYTES = 128 * 1024;
-/** Bytes reserved in a message for everything except rows, including the lengths of the blocks. */
+/** Bytes reserved in a message for everything except the blocks of rows. */
 const OTHER_BYTES = 262_144;
 const BLOCK_HEAD_BYTES = 5;
 
@@ -208,8 +208,9 @@ export class SyncRows {
     const said = record.status;
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
-    // If the record says dead or left, we know nothing newer in two cases. Either we also list the member as gone, or
-    // we suspect it at the same incarnation. A death in a push/pull causes only such a suspicion here (protocol §7.6).
+    // If the record says dead or left, we know nothing newer when we also list the member as gone. The same holds when
+    // we suspect it at the same incarnation, because merging a death from a push/pull turns it into exactly such a
+    // suspicion (protocol §7.6).
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
     const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);
