@@ -347,7 +347,6 @@ export class LoadThread {
       broadcasts: isFull ? this.#broadcasts.counts : undefined,
       loopDelay: { p50: ms(this.#delay.percentile(50)), p99: ms(this.#delay.percentile(99)), max: ms(this.#delay.max) },
       lateness: this.#scheduler.lateness.summary,
-      recentLateMs: this.#scheduler.lateness.takeRecentMean(),
     };
   }
 

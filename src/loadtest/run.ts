@@ -326,9 +326,10 @@ class LoadFleet implements Stage {
    * next.
    */
   async #untilOnTime(): Promise<void> {
-    await this.#until(BACKLOG_MS_MAX, (samples) => samples.every(({ recentLateMs }) => recentLateMs <= LATE_MS_MAX));
-    // Reset the counters only after the wait. A reset visits every node, which itself makes timers late.
-    this.#resetCounters();
+    await this.#until(BACKLOG_MS_MAX, (samples) => {
+      this.#resetCounters();
+      return samples.every(({ lateness }) => lateness.mean <= LATE_MS_MAX);
+    });
   }
 
   #resetCounters(): void {

@@ -272,7 +272,6 @@ class SimulatedFleet implements Stage {
       broadcasts: this.#broadcasts.counts,
       loopDelay: none,
       lateness: { mean: 0, max: 0 },
-      recentLateMs: 0,
     };
   }
 }

@@ -113,8 +113,6 @@ export interface Sample {
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
   /** How late the engines' timers fired, ms: mean and maximum. */
   readonly lateness: { readonly mean: number; readonly max: number };
-  /** Their mean lateness since the previous sample, ms. */
-  readonly recentLateMs: number;
 }
 
 export interface BroadcastCounts {

@@ -84,7 +84,7 @@ export class Dissemination {
     )
       return;
     const route = this.#route(urgency);
-    if (route === 0 && !this.#context.scope.isRelay) this.#unqueue(entry.nameId);
+    if (route === 0 && !this.#context.scope.isRelay) this.#queue.drop(entry.nameId);
     else if (members.status(slot) === status && members.incarnation(slot) === entry.incarnation) {
       const start = this.#queue.open();
       this.#stage(start, members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser), slot, 0, route);
@@ -170,7 +170,7 @@ export class Dissemination {
    */
   #leaveToKernel(change: ChangeView, route: number): boolean {
     if (this.#needsBytes(route)) return false;
-    if (route === 0) this.#unqueueSlot(change.slot);
+    if (route === 0) this.#unqueue(change.slot);
     else this.#mark(change);
     return true;
   }
@@ -178,12 +178,8 @@ export class Dissemination {
   /**
    * Removes the queued update about a member. A newer update makes it obsolete, even if the newer one is not gossiped.
    */
-  #unqueue(nameId: number): void {
-    if (!this.#queue.isEmpty) this.#queue.drop(nameId);
-  }
-
-  /** Like #unqueue(). It reads the member's row only if something is queued, because that read is often a cache miss. */
-  #unqueueSlot(slot: number): void {
+  #unqueue(slot: number): void {
+    // Test the queue first, because reading the member's row is often a cache miss.
     if (!this.#queue.isEmpty) this.#queue.drop(this.#context.members.nameId(slot));
   }
 
@@ -218,7 +214,7 @@ export class Dissemination {
     const { u8 } = kernels.queue;
     this.#forward?.pass(slot, u8, start, end);
     if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
-      this.#unqueueSlot(slot);
+      this.#unqueue(slot);
       return;
     }
     this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, this.#transmitsMade(slot));

@@ -133,6 +133,7 @@ export class UpdateQueue {
 
   /** Removes the update about the member with this name id. */
   drop(key: number): void {
+    if (this.isEmpty) return;
     this.flush();
     this.#context.kernels.queue.invalidate(key);
     this.collectFinished();
