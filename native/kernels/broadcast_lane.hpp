@@ -44,7 +44,8 @@ class BroadcastLane {
     set_count(count() + 1);
   }
 
-  /// Call this when an entry of this lane is freed. It only lowers the count; the next sort() drops the list position.
+  /// Call this when an entry of this lane is freed. It only lowers the count. The entry's index stays in the list,
+  /// stale, until the next sort().
   void remove() { set_count(std::max(count(), 1u) - 1); }
 
   /// Removes the last entry of a lane that is not empty, and returns it.
@@ -60,10 +61,9 @@ class BroadcastLane {
       const uint32_t index = list[position];
       if (is_in(index, QueueEntry::kFresh) && (last == kNone || is_before(last, index))) last = index;
     }
-    // The list has a sorted part, followed by an unsorted part. Shorten the sorted part to `end`, or to `end - 1` if
-    // its last queued entry is the one being removed. Cutting at `end` loses no entry, because the positions of the
-    // sorted part from `end` on are stale. Their entries were either freed, or reused for new messages that are listed
-    // again in the unsorted part.
+    // Shorten the sorted part of the list to `end`, or to `end - 1` if the entry there is the one being removed. The
+    // sorted positions from `end` on are stale, so no entry is lost. Their entries were either freed, or reused for new
+    // messages that are listed again in the unsorted part.
     set_sorted(end > 0 && last == list[end - 1] ? end - 1 : end);
     remove();
     return last < view_.capacity ? last : 0;
@@ -86,7 +86,8 @@ class BroadcastLane {
     for (uint32_t position = old_sorted; position < length; position++) {
       const uint32_t index = list[position];
       if (!is_in(index, QueueEntry::kFresh)) continue;
-      // A reused entry may be listed twice. Once its state is kQueued, the test above skips its second occurrence.
+      // An entry that was freed and reused may be listed twice. Marking it kQueued makes the kFresh test above skip its
+      // second occurrence.
       view_.entry(index).set_state(QueueEntry::kQueued);
       list[kept++] = index;
     }
@@ -218,7 +219,7 @@ class BroadcastLane {
 
  private:
   uint32_t* order() const { return view_.words_at(view_.orders[lane_]); }
-  /// The words of lane 1 follow those of lane 0.
+  /// The byte offset of one of this lane's header fields. Lane 1's field is always the 32-bit word after lane 0's.
   uint32_t offset_of(uint32_t word_of_lane_0) const { return word_of_lane_0 + 4 * lane_; }
   void set_count(uint32_t value) { view_.word(offset_of(layout::queue::laneCount0)) = value; }
   uint32_t capacity() const { return 2 * view_.capacity; }
@@ -321,7 +322,7 @@ class BroadcastLane {
     }
   }
 
-  /// This many unsorted entries are sorted in at once.
+  /// Maximum number of unsorted entries that one call of sort_in() merges into the sorted list.
   static constexpr uint32_t kUnsortedMax = layout::kCompoundPartsMax;
   static constexpr uint32_t kNone = 0xffffffffu;
 

@@ -59,8 +59,8 @@ class LzwDecoder {
       at += size;
       written = at;
       if (has_previous) {
-        // The new string is the previous string plus the next byte of the output, which is the first byte of
-        // this string.
+        // Add a table entry: the previous string plus the first byte of the current one. The two are adjacent in the
+        // output, so the entry is the previous string's range, one byte longer.
         offsets_[high] = previous_at;
         lengths_[high] = previous_length + 1;
       }
@@ -160,7 +160,7 @@ class LzwEncoder {
     clear_table();
   }
 
-  // An entry is never 0: codes start at 258.
+  // 0 marks an empty slot. A real entry is never 0, because it contains its code, and codes start at 258.
   void clear_table() { std::memset(table_, 0, (std::size_t{mask_} + 1) * sizeof(uint32_t)); }
 
   bool put(uint8_t byte) {

@@ -16,7 +16,7 @@ constexpr uint32_t kPacketBytes = 96;
 constexpr uint32_t kPort = 7946;
 constexpr uint8_t kIp[] = {10, 10, 10, 10};
 
-/// An update or a ping about the members that fill() makes.
+/// Builds an update or a ping that names the test members which fuzz::Members::fill() creates.
 Bytes message_about_members(fuzz::Input& input) {
   Bytes out;
   const auto text = [&](const char* key) {

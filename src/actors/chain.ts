@@ -7,8 +7,8 @@ import type { Frame } from './wire.ts';
 
 const NONE: readonly Frame[] = [];
 /**
- * Holds the current run across `await`. Once an AsyncLocalStorage has been used, all promises of the process are
- * slower. So this one is not used for synchronous methods.
+ * Holds the current Run (one execution of an actor method) across `await`. Synchronous methods bypass it, because the
+ * first use of an AsyncLocalStorage slows down all promises of the process.
  */
 const storage = new AsyncLocalStorage<Run>();
 /** The functions that are not declared `async`, but are known to have returned a promise. */
@@ -32,16 +32,17 @@ export function currentChain(): readonly Frame[] {
  */
 export function outputGate(): Promise<unknown> | undefined {
   const run = synchronous ?? storage.getStore();
-  // Forget the untracked runs that are over. Otherwise a method that hangs beyond its timeout would hold up all calls
-  // of the process.
+  // Forget the method executions in `untracked` that are over. Every outgoing call waits for that set, so a method that
+  // hangs beyond its timeout would otherwise hold up all calls of the process.
   for (const one of untracked) if (one.isOver) untracked.delete(one);
   if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
 /**
- * Runs `call`, which invokes `method`, so that the method's outgoing calls are attributed to `run`. An alarm's handler
- * always runs inside AsyncLocalStorage, because a run in `untracked` would hold up unrelated calls.
+ * Runs `call`, which invokes `method`, so that the method's outgoing calls are attributed to `run`. Async methods run
+ * inside AsyncLocalStorage. So do all alarm handlers: one that unexpectedly returned a promise would otherwise land in
+ * `untracked`, and hold up unrelated calls.
  */
 export function runInScope(run: Run, method: object, isAlarm: boolean, call: () => unknown): unknown {
   const isAsync = isAlarm || returnsPromise.has(method) || Symbol.toStringTag in method;

@@ -5,7 +5,7 @@ export const QUORUM_LEASE_MS = 1200;
 /** When a lease reaches this age, ms, it is renewed by probing the members that answered last time. */
 export const RENEW_MS = 400;
 
-/** `needed` of these members must confirm probes. */
+/** A quorum is reached when at least `needed` of the `members` have confirmed our probes. */
 export interface Quorum {
   readonly members: readonly string[];
   readonly needed: number;
@@ -13,7 +13,7 @@ export interface Quorum {
 
 /** Tells the engine whom to probe from now on. */
 export interface LeaseRequest {
-  /** The time of this request on the program's clock. The engine converts all times that it writes to that clock. */
+  /** The time of this request on the program's clock. The engine uses it to report its own times on that clock. */
   readonly nowMs: number;
   readonly quorums: readonly Quorum[];
   /** The members that are new since the previous request, each with the shared memory of its Confirmation. */

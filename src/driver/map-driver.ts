@@ -64,7 +64,7 @@ export class MapDriver {
 
   /** Receives a map replication message from another member. */
   receive(from: string, bytes: Uint8Array): void {
-    // Wake first, because a listener may throw.
+    // Schedule the next turn before receive(), which calls the program's listeners and so may throw.
     this.#wake();
     this.#replicator.receive(this.#now(), from, bytes);
   }

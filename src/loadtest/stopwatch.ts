@@ -28,13 +28,13 @@ export class Stopwatch {
     this.#stoppedMs = undefined;
   }
 
-  /** The same moment on the clock that `read` reads. */
+  /** Converts a stopwatch time to the time of the underlying clock (`read`). */
   toClock(nowMs: number): number {
     return this.#startedMs + nowMs;
   }
 }
 
-/** The clock that drivers of nodes need. */
+/** Adapts a Stopwatch to the Clock interface that node drivers use. */
 export function clockOf(time: Stopwatch): Pick<Clock, 'now' | 'soon' | 'after'> {
   const work = new LongWork(() => performance.now(), setImmediate);
   return {

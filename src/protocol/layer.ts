@@ -17,7 +17,7 @@ export interface Layer {
   memberChanged?(nowMs: number, member: MemberRef, change: MemberChange): void;
   /** Called when one or more members have changed, at most once per turn, so it costs little in a join burst. */
   membersChanged?(nowMs: number): void;
-  /** The part of our acks for this layer, at most limits.ackBytes. */
+  /** Returns the bytes that this layer adds to our acks, at most limits.ackBytes. */
   ackPayload?(nowMs: number): Uint8Array | undefined;
   /**
    * The whole payload of our acks to a member that does not run hearsay. (Serf expects a coordinate there.)
@@ -117,7 +117,9 @@ export interface LayerKind<Options = unknown> {
    * Members with this layer probe and gossip only inside their zone. Only hearsay's layer `zones` has this.
    */
   readonly keepsToZone?: boolean;
-  /** @internal Further bits that a member with this layer announces among its layers. */
+  /**
+   * @internal Capability bits, such as MAPS_BIT, that a member with this layer also sets in its announced layer mask.
+   */
   readonly abilities?: number;
   /**
    * @internal The deprecated counters in the engine's statistics that a layer maintains. Only hearsay's own layers have
@@ -207,8 +209,8 @@ export interface LayerView {
   /** The digest of the living members that we know. A second call within a second costs nothing. */
   digest(): MemberDigest;
   /**
-   * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If another member
-   * has one of these digests, it is merely missing the latest updates.
+   * Returns all values that digest() has had since `ms`, the latest first, or undefined if the member list has changed
+   * too often. A member whose digest is among them is merely missing the latest updates.
    */
   digestsSince(ms: number): readonly MemberDigest[] | undefined;
   /** The last changes of members and the last broadcasts that we have received, the latest first. */
@@ -255,7 +257,7 @@ export interface LayerPort {
   readonly zones: ZoneView | undefined;
   /** This member. */
   readonly self: MemberRef;
-  /** The engine's gossip interval, ms. Useful as a measure for a layer's own rounds. */
+  /** The engine's gossip interval, ms. A layer can base the interval of its own rounds on it. */
   readonly gossipIntervalMs: number;
   /** A random number from 0 to below 1. The same seed gives the same numbers. */
   random(): number;
@@ -273,21 +275,21 @@ export interface LayerPort {
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
   /**
-   * @internal Spreads a message in two hops: to the slice leaders (see SliceLeaders), and from each to its slice.
+   * @internal Spreads a message in two hops: to the leaders of the slices (groups of members, see SliceLeaders), and
+   * from each leader to those members of its slice that have replicated maps.
    *
-   * The member where the message originates passes both bodies, and `firstHop` goes to the leaders. Each leader then
-   * calls this method without `firstHop`, and `secondHop` goes to those members of its slice that have replicated maps.
-   * The origin also sends `secondHop`, but only if it leads a slice itself.
+   * The originating member passes both bodies: `firstHop` goes to the leaders, and `secondHop` goes to its own slice if
+   * it leads one. A leader that receives `firstHop` calls this method with `secondHop` alone, to reach its slice.
    */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   /**
-   * @internal Sets the checksum of some state, which ring neighbours then compare. undefined removes it. Both numbers
-   * are u32.
+   * @internal Sets the checksum of the state `id`, which ring neighbours compare in their heartbeats. undefined removes
+   * the checksum. `id` and `checksum` are u32.
    */
   setChecksum(id: number, checksum: number | undefined): void;
-  /** Up to `count` random living members with this layer, without ourselves. */
+  /** Up to `count` random alive members with this layer, without suspected ones and without ourselves. */
   sample(count: number): MemberRef[];
-  /** All living members with this layer, without ourselves. */
+  /** All alive members with this layer, without suspected ones and without ourselves. */
   members(): MemberRef[];
   /** The member with this name, if it is alive or suspected. */
   find(name: string): MemberRef | undefined;

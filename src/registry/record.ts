@@ -7,7 +7,7 @@ import type { Meta, ServiceStatus } from './types.ts';
 export const RECORD_BYTES_MAX = 1024;
 /** Maximum size in bytes of the key of a record: its name, port and id. */
 export const KEY_BYTES_MAX = 256;
-/** Maximum number of instances that one member may register. Others ignore further ones. */
+/** Maximum number of instances that one member may register. Other members ignore any instances beyond it. */
 export const INSTANCES_MAX = 1000;
 /** The maximum weight of an instance, which is the most that an SRV record can carry. */
 export const WEIGHT_MAX = 65_535;
@@ -31,7 +31,7 @@ export interface ServiceRecord {
   readonly id: string;
   /** The host on which the instance listens; '' when that is the address of its member. */
   readonly host: string;
-  /** 0: it listens nowhere. */
+  /** The port on which the instance listens; 0 when it has none. */
   readonly port: number;
   readonly status: ServiceStatus;
   readonly tags: readonly string[];

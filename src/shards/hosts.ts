@@ -4,7 +4,7 @@ import { hashOf, Rendezvous } from '../util/rendezvous.ts';
 import { agreedStorage, isSameStorage } from './storage.ts';
 
 export const SHARD_COUNT_MAX = 16_384;
-/** The `count` of a singleton. */
+/** The special value of `count` (the number of shards) that marks a singleton. */
 export const SINGLETON = 0;
 
 /** The stages of a process. It only moves forward through them, so a record with a higher stage is newer. */
@@ -31,14 +31,14 @@ export interface HostRecord {
    * become a host at that time.
    */
   readonly failedAt?: number;
-  /** Number of states that the host has discarded, and the time of the latest loss. */
+  /** How many shard states the host has discarded (`lost`), and when it last did so (`lostAt`). */
   readonly lost?: number;
   readonly lostAt?: number;
-  /** For actors: see STORAGE. */
+  /** Where the host keeps the state of actors: in memory or in a store (see STORAGE). Absent for plain shards. */
   readonly storage?: number;
   /**
-   * Set to 1, permanently, when the host finds that its storage differs from that of the other hosts. The host then
-   * also drains. That keeps hosts of earlier releases, which ignore `storage` and `excluded`, from giving it shards.
+   * Set to 1, permanently, when the host finds that its storage differs from that of the other hosts. Hosts of earlier
+   * releases ignore this field and `storage`, so the host also sets its stage to draining, to get no shards from them.
    */
   readonly excluded?: number;
 }
@@ -109,8 +109,8 @@ export class View {
     this.count = this.all[0]?.count;
     this.storage = agreedStorage(this.all.filter(({ count, excluded }) => count === this.count && !excluded));
     this.hosts = this.all.filter((host) => this.matches(host));
-    // All hosts must choose the same targets, and a host of protocol version 1 ignores `warmUpMs` and `failedAt`. So
-    // use these fields only if there is no such host.
+    // Use `warmUpMs` and `failedAt` only if no host runs protocol version 1. Such a host ignores them, and all hosts
+    // must agree on who should own each shard.
     const isCurrent = this.all.every(({ version }) => version);
     const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
     if (isCurrent) staying.sort((a, b) => queuedAt(a) - queuedAt(b));
@@ -128,7 +128,7 @@ export class View {
     return this.count === SINGLETON ? 1 : (this.count ?? 0);
   }
 
-  /** False when all hosts are draining. */
+  /** True when at least one host accepts shards, which means that it is not draining. */
   get hasTakers(): boolean {
     return this.#takers.length > 0;
   }
@@ -148,7 +148,7 @@ export class View {
     return this.#targets.get(id);
   }
 
-  /** All hosts that are not draining: the target of a shard first, then the next best. */
+  /** All hosts that are not draining, in order of preference as the owner of shard `id`. */
   *ranking(id: number): Generator<Host> {
     const target = this.target(id);
     if (target) yield target;

@@ -24,16 +24,16 @@ import { Standby } from './standby.ts';
 import { isSameStorage, STORAGE, storageDifference } from './storage.ts';
 import type { Drained, ShardLoss } from './types.ts';
 
-/** Maximum number of concurrent calls of `gain` for shards that no other host offers. */
+/** Maximum number of concurrent calls of the program's `gain` callback, for shards that no other host offers. */
 const OPENINGS_MAX = 32;
 /**
- * Delay before we warn that the quorum needs every running host, so that none may fail, ms. The delay avoids a warning
- * at each cold start, which is briefly in that state.
+ * We warn when the quorum has needed every running host for this long, ms, because then no host may fail. The delay
+ * avoids a warning at each cold start, which is briefly in that state.
  */
 const NO_SPARE_MS = 30_000;
 
 export interface HostSettings {
-  /** SINGLETON for a singleton. */
+  /** The number of shards, or the constant SINGLETON for a singleton. */
   readonly count: number;
   readonly quorum: number;
   readonly takeoverMs: number;
@@ -41,7 +41,7 @@ export interface HostSettings {
   readonly callbacks: Callbacks;
 }
 
-/** What the hosts of all names on one member share. */
+/** The objects that all ShardHosts of one member share. A member has one ShardHost per named set of shards. */
 export interface SharedByHosts {
   readonly contacts: Contacts;
   readonly discovery: Discovery;
@@ -56,7 +56,7 @@ export class ShardHost {
   readonly copies: Copies;
   readonly claims: Claims;
   readonly standby: Standby;
-  /** Present for actors. */
+  /** Callbacks into the actor runtime. Defined only when the shards hold actors. */
   readonly hooks: HostHooks | undefined;
   readonly quorum: number;
   readonly #context: Context;
@@ -66,7 +66,10 @@ export class ShardHost {
   readonly #lease: Lease;
   readonly #presence: Presence;
   #changed = new Set<number>();
-  /** The inputs of the last pass over all shards; undefined when another full pass is due. */
+  /**
+   * The inputs from which all shards were last reconciled. When one of them changes, or when this is undefined, the
+   * next pass checks all shards again instead of only the changed ones.
+   */
   #basis: { readonly view: View; readonly isFailing: boolean; readonly discard: string | undefined } | undefined;
   #toOpen: Copy[] = [];
   #openings = 0;
@@ -75,7 +78,7 @@ export class ShardHost {
   #hadQuorum = false;
   #isMismatchReported = false;
   #cancelSpareWarning: (() => void) | undefined;
-  /** How this host's storage differs from that of the other hosts. */
+  /** Set once this host is excluded for using different storage than the other hosts. Describes the difference. */
   #exclusion: string | undefined;
   #drain: Drain | undefined;
 
@@ -88,9 +91,9 @@ export class ShardHost {
         this.#changed.add(id);
         this.#wake();
       },
-      // When no quorum is configured, even a short block of the event loop lets the lease lapse. A lapse alone
-      // therefore does not end a job. The job ends only if another host may have taken it over: this host was away for
-      // `takeoverMs`, and is not the last one.
+      // Says whether another host may have taken over this host's shards while its lease is unconfirmed. With a quorum,
+      // that is always possible. Without one, even a short block of the event loop lets the lease lapse, so more is
+      // required: this is a job, the host was away for `takeoverMs`, and there is another host to take over.
       mayBeReplaced: () =>
         !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
@@ -122,7 +125,7 @@ export class ShardHost {
     context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs, ...storage });
     this.#store?.attach(this.standby);
     hooks?.attach(this.#actorPort());
-    // Check the store at once, so that the other hosts know its identity before the first claim.
+    // Check the store at once, so that the other hosts learn which store this host uses before it claims a shard.
     if (this.#store) context.after(0, () => this.#store?.check());
   }
 
@@ -213,9 +216,9 @@ export class ShardHost {
   }
 
   /**
-   * Excludes this host if an offer shows that an older host uses different storage. This is needed only for senders
-   * that run an earlier release, because they do not announce their storage. We infer it from the offer, which carries
-   * a state only if its sender has no store.
+   * Excludes this host if a shard offer shows that an older host uses different storage. Hosts that run an earlier
+   * release do not announce their storage, so it is inferred: an offer carries the shard's state only if its sender has
+   * no store.
    */
   #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
     const { record } = this.#context;
@@ -257,9 +260,9 @@ export class ShardHost {
   }
 
   /**
-   * True for a stand-in. That is a copy that this host created empty while the shard's target (the host that should own
-   * it) was absent, if the target is now back. The target probably has the original. So a stand-in answers no more
-   * calls, because their effects would conflict with the original.
+   * True when this copy of a shard is a stand-in: this host created it empty while the host that should own the shard
+   * was absent, and that host is now back. That host probably has the original, so a stand-in answers no more calls.
+   * Their effects would conflict with the original.
    *
    * There is one exception. With a store, calls cannot conflict, so the copy keeps answering while its handoff waits
    * for running calls. Those calls may need to make nested calls to it.
@@ -340,7 +343,7 @@ export class ShardHost {
     return this.#waitsUntil(this.claims.takeover.untilMs) ? undefined : 'lastHost';
   }
 
-  /** Schedules a pass for `dueMs`. Returns false when that time has already passed. */
+  /** Schedules a reconciliation pass at `dueMs`. Returns false when that time has already passed. */
   #waitsUntil(dueMs: number): boolean {
     const leftMs = Math.ceil(dueMs - this.#context.clock.now());
     if (leftMs > 0 && Number.isFinite(leftMs)) this.#cancelTimer = this.#context.after(leftMs, () => this.#wake());
@@ -358,7 +361,7 @@ export class ShardHost {
     this.#toOpen = [];
     this.#handoffs.clearQueues();
     for (const copy of this.copies.all()) copy.refusedBy = [];
-    // The queues are stacks, so the lowest id is added last.
+    // Return all shard ids, highest first. The work queues that they go into are stacks, so the lowest id runs first.
     return Array.from({ length: Math.max(1, record.count) }, (_, id) => id).reverse();
   }
 
@@ -375,7 +378,7 @@ export class ShardHost {
     }
     if (!hasQuorum) copies.suspend(copy);
     if (copy.isBusy) {
-      // Do not drop a copy that is open or closing, because `lose` must still be called for it.
+      // A copy that is open or closing is not dropped yet, because the program's `lose` callback must still run for it.
       if (discard === 'timeout' && copy.phase !== 'open' && copy.phase !== 'closing') copies.drop(copy, discard);
     } else if (copy.phase === 'open' && (discard || copy.isSuspended)) void copies.work(copy, () => copies.close(copy));
     else if (discard) copies.drop(copy, discard);

@@ -31,7 +31,7 @@ export function createAdapter(cluster: Cluster, options: AdapterOptions = {}): (
   const byTopic = buses.get(cluster) ?? new Map<string, { readonly server: object; readonly bus: Bus }>();
   buses.set(cluster, byTopic);
 
-  // Socket.IO calls it with `new`, which an arrow function does not allow.
+  // A function declaration, because Socket.IO calls adapterOf() with `new`, which an arrow function does not allow.
   function adapterOf(given: object): Adapter {
     const namespace = given as Namespace;
     const { server } = namespace;

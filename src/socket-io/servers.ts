@@ -18,7 +18,7 @@ const DISCOVERY_MS = 2000;
 /** The other Socket.IO servers on a topic, whatever their namespaces. */
 export class Servers {
   readonly ownId = `server-${randomUUID().slice(0, 8)}`;
-  /** The running discovery of other servers; undefined once the members have said whether they run a server. */
+  /** Resolves when the initial search for other servers has ended. It is undefined from then on. */
   discovery: Promise<void> | undefined;
   readonly #cluster: Cluster;
   readonly #topic: string;

@@ -1,6 +1,5 @@
-// These helpers are kept out of errors.ts so that they need not be public. The package's other entry points do not
-// bundle errors.ts, but import its contents from the main entry point. So the main entry point would have to export any
-// helper in that file.
+// These helpers are not in errors.ts, because everything in that file has to be public: the package's other entry
+// points do not bundle errors.ts, but import its contents from the main entry point.
 import { HearsayError } from './errors.ts';
 
 export function invalidArgument(message: string): HearsayError {

@@ -3,8 +3,7 @@ import { describeText } from './printable.ts';
 /** The maximum length of a key for which we search for the intended spelling. */
 const KEY_CHARACTERS_MAX = 60;
 /**
- * When one key is a prefix of another, each counts as a misspelling of the other. The prefix must have at least this
- * many characters.
+ * A key also counts as a misspelling of another if one is a prefix of the other, at least this many characters long.
  */
 const PREFIX_CHARACTERS = 3;
 const DISTANCE_MAX = 2;

@@ -1,4 +1,4 @@
-/** Maximum number of characters of a text that appear in a message. */
+/** When a message quotes a text, at most this many of its characters are shown. */
 const SHOWN_CHARACTERS = 60;
 
 /**

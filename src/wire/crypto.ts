@@ -23,7 +23,7 @@ export const NONCE_BYTES = 12;
 export const TAG_BYTES = 16;
 const HEAD_BYTES = 1 + NONCE_BYTES;
 const BLOCK_BYTES = 16;
-/** The last 64 bits of a nonce count up. The first 32 bits are random and do not change. */
+/** Byte offset of the 64-bit counter in a nonce. The 32 bits before it are random and do not change. */
 const COUNTER_AT = 4;
 
 export type EncryptionVersion = 0 | 1;
@@ -77,7 +77,7 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
   const source: NonceSource = (out) => {
     const count = Math.max(view.getFloat64(NONCE_STATE.count, true) + 1, Math.floor(clock()));
     view.setFloat64(NONCE_STATE.count, count, true);
-    // Wraps around beyond 64 bits.
+    // If the sum exceeds 64 bits, setBigUint64() wraps it around.
     nonceView.setBigUint64(COUNTER_AT, counterStart + BigInt(count));
     out.set(nonce);
   };
@@ -92,7 +92,7 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
 const NONCE_STATE = { count: 16, bytes: 24 } as const;
 const nonceStates = new WeakMap<NonceSource, Uint8Array>();
 
-/** The memory of a source that systemNonces() has made. */
+/** Returns the state (see NONCE_STATE) of a source from systemNonces(); undefined for any other source. */
 export function nonceStateOf(source: NonceSource): Uint8Array | undefined {
   return nonceStates.get(source);
 }
@@ -146,7 +146,7 @@ export function* encryptInTurns(
   return at + 1 + box.length;
 }
 
-/** Writes the version, the nonce and the padding. Returns the envelope without its version. */
+/** Writes an envelope's version, nonce and padding. Returns a view of the envelope after its version byte. */
 function beginEnvelope(
   out: Uint8Array,
   at: number,
@@ -202,7 +202,7 @@ export function cipherOf(key: Uint8Array): Cipher {
   return ciphers.get(key) as Cipher;
 }
 
-/** Replaces the cipher of a key, and wipes the previous one. A key without one uses nodeCipher(). */
+/** Replaces the cipher of a key, and wipes the previous cipher. With undefined, the key falls back to nodeCipher(). */
 export function setCipher(key: Uint8Array, cipher: Cipher | undefined): void {
   ciphers.get(key)?.wipe();
   if (cipher) ciphers.set(key, cipher);

@@ -7,14 +7,13 @@
 export interface Digests {
   readonly members: number;
   /**
-   * The checksums of the layers' replicated state, by checksum id. This is undefined in the short form, which is used
-   * unless both members have REPAIR_BIT. The field `members` is then a digest of the members' names only, and not of
-   * their states.
+   * The checksums of the layers' replicated state, by checksum id. Present only when both members have REPAIR_BIT.
+   * Without it, the heartbeat has the short form, in which `members` is a digest of names instead of member states.
    */
   readonly checksums: ReadonlyMap<number, number> | undefined;
 }
 
-/** Offset of the digest of states. */
+/** Byte offset of the digest of member states in the long form of Digests, where it follows the count byte. */
 export const STATE_DIGEST_AT = 1;
 
 /** Maximum number of checksums in a heartbeat. Further ones are left out. */

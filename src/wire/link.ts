@@ -163,7 +163,7 @@ export class RecordReader {
   #body: Uint8Array | undefined;
   /** Bytes of the header, or of the body, that have arrived. */
   #filled = 0;
-  /** The bytes after the record at which `onRecord` stopped the reading. */
+  /** Set when `onRecord` has stopped the reading by returning 'last': the rest of the chunk after that record. */
   unread: Uint8Array | undefined;
   #sequence = 0;
   #problem: number = REJECT.none;
@@ -175,8 +175,8 @@ export class RecordReader {
   }
 
   /**
-   * Passes on each complete record, until `onRecord` returns 'last'. Returns a REJECT code. After an error it reads
-   * nothing more.
+   * Reads a chunk, and calls `onRecord` for each complete record until it returns 'last'. Returns a REJECT code
+   * (REJECT.none on success). After an error it reads nothing more.
    */
   push(chunk: Uint8Array, onRecord: (record: LinkRecord) => unknown): number {
     for (let at = 0; this.#problem === REJECT.none && !this.unread; ) {

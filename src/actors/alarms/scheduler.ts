@@ -27,7 +27,7 @@ export class AlarmScheduler {
   readonly #source: AlarmSource;
   readonly #port: AlarmPort;
   readonly #shards = new Map<number, ShardAlarms>();
-  /** The shards of the next poll. */
+  /** The ids of the shards whose alarms the next poll fetches. */
   readonly #stale = new Set<number>();
   /** Alarms that are due and wait for their start, the oldest first. */
   readonly #starts: (() => void)[] = [];
@@ -81,7 +81,7 @@ export class AlarmScheduler {
     while (this.#stale.size > 0) {
       const ids = [...this.#stale].filter((id) => this.#shards.has(id));
       this.#stale.clear();
-      // The store's client has reported the failure, and the next tick tries again.
+      // Ignore a failed poll: the store's client has already reported it, and the next tick polls again.
       if (ids.length > 0) await this.#poll(ids).catch(() => undefined);
     }
     this.#isPolling = false;

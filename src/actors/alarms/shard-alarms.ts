@@ -14,9 +14,9 @@ export interface AlarmPort {
   readonly clock: ShardClock;
   readonly monitor: AlarmMonitor;
   wallMs(): number;
-  /** Resolves when the run has ended or was refused. */
+  /** Runs the alarm of the actor `key`. Resolves when the run has ended or was refused. */
   run(key: string): Promise<void>;
-  /** Asks for the next alarms of this shard soon. */
+  /** Schedules an extra poll of the store for this shard's next alarms. */
   refill(shard: number): void;
 }
 
@@ -79,7 +79,10 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
-  /** Called when a run has committed. `hasRun` is false when the run found its alarm rescheduled or deleted. */
+  /**
+   * Called when an alarm's run has committed. `hasRun` is false when the handler was skipped, because the alarm had
+   * been rescheduled or deleted.
+   */
   onRun(key: string, { state, failure }: Effect, hasRun: boolean): void {
     const port = this.#port;
     if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);

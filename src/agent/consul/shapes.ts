@@ -34,7 +34,7 @@ export function consulTags(name: string, datacenter: string): Readonly<Record<st
   return { role: 'node', dc: datacenter, id: nodeIdOf(name), segment: '', ...versions };
 }
 
-/** A member, as in the catalog. */
+/** Converts a member to a node of Consul's catalog. */
 export function toNode({ name, host, tags }: Member, datacenter: string): object {
   return {
     ID: nodeIdOf(name),
@@ -49,8 +49,8 @@ export function toNode({ name, host, tags }: Member, datacenter: string): object
 }
 
 /**
- * Returns the service id that Consul's clients see. A service that a program has registered through the library has no
- * such id, so the instance's id is used, which is unique in the cluster.
+ * Returns the service id that Consul's clients see: the last part of the instance's `id`. A service that was registered
+ * through the library lacks that part, so it gets the whole `id`, which is unique in the cluster.
  */
 export function serviceIdOf({ id, member, name, port }: Instance): string {
   return id.slice(`${member}/${keyOf({ name, port, id: '' })}/`.length) || id;

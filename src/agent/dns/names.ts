@@ -20,7 +20,7 @@ interface NodeIndex {
    */
   readonly parents: ReadonlySet<string>;
   readonly byHost: ReadonlyMap<string, readonly Member[]>;
-  /** The datacenter of each member, by its name in the original letter case. */
+  /** The datacenter of each member. The keys are member names in their original case, not in lower case. */
   readonly datacenters: ReadonlyMap<string, string>;
   /** The datacenter of this agent. It is undefined when the cluster has only one datacenter. */
   readonly own: string | undefined;
@@ -94,7 +94,7 @@ export class Names {
     return (registry && this.#instancesByHost(registry).get(host)) ?? [];
   }
 
-  /** In lower case. */
+  /** Returns the name of a member's datacenter, in lower case. */
   datacenterOf(member: string): string | undefined {
     return this.#index().datacenters.get(member);
   }

@@ -9,7 +9,7 @@ import { metricsToJson } from './json.ts';
 import { serviceMetrics } from './services.ts';
 import { shardHealthMetrics } from './shards.ts';
 
-/** `/metrics`, and Consul's path for the same. */
+/** Serves the metrics at `/metrics`, and at the path that Consul uses for them. */
 export function metricsRoutes(context: AgentContext): Route[] {
   const read = async (): Promise<Metric[]> => {
     const stats = await context.cluster.stats();

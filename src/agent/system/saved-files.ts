@@ -2,7 +2,7 @@ import { copyFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { AgentLog } from '../log.ts';
 
-/** A change that nobody waits for is saved after this time, ms. Many changes then share one write. */
+/** Delay between changed() and the write, ms, so that many changes share one write. save() does not wait for it. */
 const DELAY_MS = 1000;
 /**
  * The delay before a write is at least this many times the duration of the last write. So the agent spends at most

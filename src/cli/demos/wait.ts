@@ -10,7 +10,7 @@ const TICK_MS = 80;
 export interface WaitOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** Name of the event for the error message. */
+  /** Describes the awaited event. It is used in the error message after a timeout. */
   readonly what: string;
   /** Gets every event of the fleet while waiting. */
   readonly listener?: FleetListener;
@@ -18,7 +18,7 @@ export interface WaitOptions {
   readonly tick?: () => void;
 }
 
-/** Resolves when `isDone` returns true. It is called after each event of the fleet, and regularly. */
+/** Resolves when `isDone` returns true. `isDone` is checked after each event of the fleet, and every TICK_MS. */
 export function waitUntil(fleet: Fleet, isDone: () => boolean, options: WaitOptions): Promise<void> {
   const { signal, listener, tick } = options;
   return new Promise((resolve, reject) => {

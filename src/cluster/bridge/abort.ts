@@ -3,13 +3,13 @@ import { HearsayError } from '../../util/errors.ts';
 /** How a node leaves its cluster. */
 export interface LeaveOptions {
   /**
-   * Stop waiting for the update to spread after this time, ms; 0 = never. Default 5000. The node stops in any
-   * case.
+   * How long to wait for the leave announcement to spread, ms; 0 = no limit. Default 5000. The node stops even if the
+   * time runs out.
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * After the update was sent, continue to answer probes for this time, ms. This keeps members that get the update late
-   * from suspecting us in the meantime. Default 0.
+   * How long to keep answering probes after the leave announcement was sent, ms. This keeps members that get the
+   * announcement late from suspecting us in the meantime. Default 0.
    */
   readonly lingerMs?: number | undefined;
   /**

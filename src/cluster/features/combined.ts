@@ -28,7 +28,7 @@ export interface CombineOptions<C extends Combine = Combine> extends TopicOption
   readonly timeoutMs?: number | undefined;
 }
 
-/** Counts of the members that answered a request to all. */
+/** How many members did and did not answer an `ask()` to all members. */
 export interface Turnout {
   /** Members whose answer is in the result. */
   readonly answered: number;
@@ -40,7 +40,7 @@ export interface Turnout {
   readonly silentNames: readonly string[];
 }
 
-/** The result of a scatter-gather ask(), by `combine`. */
+/** The result type of an `ask()` to all members, for each value of the option `combine`. */
 export interface Combined {
   /** The distinct answers, the most frequent first. At most 64 are listed, each with the names of up to 8 members. */
   readonly count: Turnout & {
@@ -58,7 +58,7 @@ export interface Combined {
   readonly first: Turnout & { readonly answers: ReadonlyMap<string, Uint8Array> };
 }
 
-/** Checks the options of a request to all. Throws ERR_ARGUMENT_INVALID. */
+/** Validates the options of an `ask()` to all members, and builds its request. Throws ERR_ARGUMENT_INVALID. */
 export function combineArguments(request: unknown, options: CombineOptions): TreeAskRequest {
   const {
     combine,

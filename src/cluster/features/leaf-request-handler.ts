@@ -44,7 +44,7 @@ export class LeafRequestHandler {
         return { requestId, outcome: OUTCOME.failed, data: bytesOf(`${code} ${(error as Error).message}`) };
       },
     );
-    // When the node stops, nobody waits for the answer.
+    // Ignore a failure to send the answer: it means that the node is stopping, and the answer is no longer needed.
     await callLayer(this.#cluster, 'leaves', 'answer', answer).catch(() => undefined);
   }
 

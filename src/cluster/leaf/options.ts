@@ -12,7 +12,7 @@ import { readSeeds, type SeedLookup, type Seeds } from '../seeds/lookup.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). `S` is the type of `seeds`. */
 export interface LeafOptions<S extends Seeds = readonly string[]> {
-  /** `Cluster.start()` needs it, `Leaf.start()` does not. */
+  /** Makes `Cluster.start()` start a leaf. It can be omitted with `Leaf.start()`. */
   readonly role?: 'leaf' | undefined;
   /**
    * Addresses ("host:port") of some core members, or of leaves that have set the option `port`. The default port is

@@ -13,10 +13,7 @@ import { resolveSrv } from './srv.ts';
 export interface Source {
   /** The source as the program wrote it. */
   readonly text: string;
-  /**
-   * Returns the current addresses. If the source gives no port for one, that address has none, and is tried like a seed
-   * without a port.
-   */
+  /** Returns the current addresses. An address may lack a port, and is then tried like any seed without a port. */
   find(signal?: AbortSignal): Promise<string[]>;
 }
 

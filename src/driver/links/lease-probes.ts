@@ -12,7 +12,7 @@ import type { LinkWorld } from './peer-links.ts';
  * that point.
  */
 const RETRY_MS = 200;
-/** A timer may fire this much too early, ms. */
+/** Tolerance for timers that fire early, ms: a renewal counts as due this long before its time. */
 const EARLY_MS = 2;
 
 interface Contact {
@@ -95,7 +95,8 @@ export class LeaseProbes {
       if (!(outcome instanceof Uint8Array)) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
-      // If this confirmation has renewed the lease, replanning replaces the retry timer and so saves a wake-up.
+      // If this confirmation has renewed the lease, the pending retry timer is no longer needed. Replanning replaces it
+      // with the timer for the next renewal, which saves a wake-up.
       this.#plan(false);
     });
     const cancel = this.#world.after(QUORUM_LEASE_MS, () => {

@@ -14,7 +14,7 @@ import { CODEC, DELTA_COLUMN as COLUMN, DELTA_COLUMNS, DELTA_ENTRY, DELTA_FLAG a
 import type { Hash64 } from './hash64.ts';
 
 const VSN_BYTES = 6;
-/** The length of a profile's first bytes, which hold the layers and the versions. */
+/** The size of the leading part of a member's profile, which holds its layer bits and protocol versions. */
 const ABILITY_BYTES = PROFILE.port;
 const CHECKSUM_BYTES = 4;
 
@@ -30,7 +30,8 @@ export class DeltaReader {
   readonly #at = new Uint32Array(DELTA_COLUMNS + 1);
   readonly #ends = new Uint32Array(DELTA_COLUMNS + 1);
   #dictionaryCount = 0;
-  // The last string and the previous row, as offsets into the codec's arena.
+  // Decoder state: the string that was read last, the free part of the scratch area, and the fields of the previous
+  // row. Positions are offsets into the codec's arena.
   #stringAt = 0;
   #stringLength = 0;
   #scratch = 0;
@@ -44,7 +45,7 @@ export class DeltaReader {
   #meta = 0;
   #metaLength = 0;
 
-  /** `words` is a view of the delta's arena, which contains the dictionary. */
+  /** `words` is a view of the arena of the delta kernel (JsDelta). The reader keeps its dictionary there. */
   constructor(words: Uint32Array, sections: DeltaSections) {
     this.#dictionary = words;
     this.#sections = sections;
@@ -56,7 +57,7 @@ export class DeltaReader {
     const { recordsOffset, recordCapacity, inboxOffset, scratchOffset, scratchBytes } = packetCodecSections(
       codec.arena,
     );
-    // Zeroes what the previous call used, as index() and indexState() do.
+    // Zero the records and scratch bytes of the previous call, as the codec's index() and indexState() do.
     const used = Math.min(u32[CODEC.recordCount >>> 2] as number, recordCapacity);
     u8.fill(0, recordsOffset, recordsOffset + used * RECORD.stride);
     u8.fill(0, scratchOffset, scratchOffset + Math.min(u32[CODEC.scratchTop >>> 2] as number, scratchBytes));
@@ -169,7 +170,8 @@ export class DeltaReader {
       this.#meta = this.#stringAt;
       this.#metaLength = this.#stringLength;
     }
-    // The first alive row cannot repeat the layers and versions of a previous row, because there is none.
+    // `#abilities` is still 0 if the first alive row has the flag `sameAbilities`. That is invalid, because there is no
+    // previous row to copy them from.
     if (this.#abilities === 0) this.#fail(REJECT.fieldInvalid);
     if (this.#failed !== 0) return;
     u8[record + RECORD.port] = this.#port & 255;
@@ -244,7 +246,7 @@ export class DeltaReader {
     this.#dictionaryCount++;
   }
 
-  /** Reserves bytes in the scratch. */
+  /** Allocates `length` bytes in the codec's scratch area, and returns their offset. */
   #reserve(length: number): number {
     const at = this.#scratch;
     if (this.#failed === 0 && length > this.#scratchEnd - at) this.#fail(REJECT.malformed);
@@ -252,7 +254,7 @@ export class DeltaReader {
     return at;
   }
 
-  /** Passes over the next bytes of a column, and returns their offset. */
+  /** Consumes the next `length` bytes of a column, and returns their offset. */
   #take(column: number, length: number): number {
     const at = this.#at[column] as number;
     if (this.#failed === 0 && length > (this.#ends[column] as number) - at) this.#fail(REJECT.truncated);

@@ -8,7 +8,7 @@ import { HEADER, ROW, TABLE } from '../layout.ts';
 import type { NativeInterner } from './interner.ts';
 import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 
-/** The addon's object in a NativeMemberTable. */
+/** The native addon object that a NativeMemberTable wraps. */
 export interface MemberTableHandle extends KernelHandle {
   merge(nowMs: number, codec: Uint8Array, first: number, count: number, flags: number): number;
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence: number): number;
@@ -48,7 +48,7 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     this.#rows.setArena(arena);
   }
 
-  /** The codec may belong to either backend, because only its arena is read. */
+  /** `codec` may be the JavaScript or the native implementation, because only its arena is read. */
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number {
     return this.handle.merge(nowMs, codec.u8, first, count, flags);
   }
@@ -61,7 +61,7 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     return this.handle.accuse(nowMs, slot, kind, incarnation, evidence);
   }
 
-  /** Uses the TypeScript twin, which finds a name in half the time of a call into C++. */
+  /** Looks the name up in TypeScript, which takes half the time of a call into C++. */
   find(name: Uint8Array): number {
     return this.slotOf(this.names.lookup(name));
   }
@@ -73,8 +73,8 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
   }
 
   /**
-   * Reads the next member directly from the arena. Only the end of a round, with its removals and the
-   * shuffle, calls C++.
+   * Returns the slot of the next member to probe, read directly from the arena. C++ is called only at the end of the
+   * probe order, to remove old dead members and reshuffle.
    */
   nextProbe(nowMs: number, reapAfterMs: number): number {
     const { u8, u32 } = this;

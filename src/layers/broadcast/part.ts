@@ -8,9 +8,13 @@ export const PART_BYTES = 65_536;
 export const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 const HEADER_BYTES = 10;
 
-/** One part of a message: count of the first part u32 | index u16 | bytes of the whole message u32 | bytes */
+/**
+ * One part of a long message. The first field on the wire is the counter in the first part's id (see idOf()):
+ *
+ *   counter u32 | index u16 | size of the whole message u32 | bytes
+ */
 export interface Part {
-  /** The id of the first part, which is that of the message. */
+  /** The id of the first part, which also identifies the whole message. */
   readonly first: string;
   readonly index: number;
   /** Length of the whole message. */

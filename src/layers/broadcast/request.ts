@@ -9,7 +9,7 @@ import type { Combination } from './combine.ts';
  */
 export const ASKED = { program: 0, members: 1, message: 2 } as const;
 
-/** The data of a message that is a request: kind of combination u8 | limit u16 | requestKind u8 | the request. */
+/** A request that is broadcast over the tree. Encoded as: kind (COMBINE) u8 | limit u16 | requestKind u8 | text. */
 export interface TreeRequest extends Combination {
   /** A value of ASKED. */
   readonly requestKind: number;

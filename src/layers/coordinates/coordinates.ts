@@ -22,7 +22,7 @@ const SETTLING_TRIPS = 300;
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
 
-/** What we know about the place of another member. */
+/** Another member's network coordinate, and our measurements of that member. */
 interface Place {
   readonly coordinate: Coordinate;
   /** The member's most recent round trips, in seconds. */
@@ -50,7 +50,7 @@ export const PLACE_NUMBERS = DIMENSIONS + 3;
  */
 export interface Places {
   readonly names: readonly string[];
-  /** PLACE_NUMBERS numbers for each name. */
+  /** The coordinates, concatenated in the order of `names`. Each takes PLACE_NUMBERS numbers. */
   readonly numbers: Float64Array;
 }
 

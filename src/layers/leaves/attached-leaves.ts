@@ -25,13 +25,13 @@ import { letterOf, UpdateLog } from './update-log.ts';
 export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf counts as gone when it has sent no heartbeat for this long, ms. That is three heartbeat intervals of 2 s. */
 export const LEASE_MS = 6000;
-/** The maximum number of broadcasts that a leaf has requested and that are not on their way yet. */
+/** Maximum number of broadcasts that one leaf has requested and that still wait to be sent. */
 export const WANTED_MAX = 1024;
-/** How often leases are checked. */
+/** Interval between checks for leaves that have been silent for LEASE_MS, ms. */
 const SWEEP_MS = 1000;
 /** Longest frame of a leaf. */
 export const LEAF_FRAME_BYTES_MAX = 70_000;
-/** A cookie is valid for one to two of these periods, ms. */
+/** The cookie that validates a leaf's address changes at this interval, ms. The previous one is still accepted. */
 const COOKIE_MS = 30_000;
 /** The maximum number of frames that are sent in one turn. The rest follows in the next turn. */
 const FRAMES_PER_TURN = 256;
@@ -41,16 +41,19 @@ export interface AttachedLeaf {
   /** Random ids of the leaf's process, and of its attempt to attach. */
   readonly bootId: number;
   readonly attempt: number;
-  /** The leaf already has the broadcasts up to this number of our UpdateLog, from its other core members. */
+  /** The leaf got the broadcasts up to this position in our UpdateLog from its other core members. */
   readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
   readonly channel: LeafChannel;
   heardMs: number;
-  /** True when the leaf gets all broadcasts from us. `sent` is the log number of the last one that it was sent. */
+  /**
+   * `isEager` is true when we push every broadcast to the leaf without being asked. `sent` is the UpdateLog position of
+   * the last broadcast that we have pushed.
+   */
   isEager: boolean;
   sent: number;
-  /** The log numbers of the broadcasts that the leaf has requested. */
+  /** The UpdateLog positions of the broadcasts that the leaf has requested. */
   readonly wanted: number[];
   /** Called when the leaf is not attached any more. */
   readonly farewells: (() => void)[];
@@ -81,7 +84,7 @@ export class AttachedLeaves {
   /** A random id of this process. It lets a leaf recognize that two addresses lead to the same core member. */
   #bootId: number | undefined;
   #sweepMs = Number.POSITIVE_INFINITY;
-  /** True when the last check of leases was postponed. */
+  /** True when #sweep() skipped its last check for silent leaves, because its timer was late. */
   #wasLate = false;
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
@@ -105,7 +108,7 @@ export class AttachedLeaves {
     return this.#byName.get(name);
   }
 
-  /** Calls `done` when the session of a leaf ends, or at once when it is over. */
+  /** Calls `done` when the session of a leaf ends, or at once if it has already ended. */
   whenGone(session: number, done: () => void): void {
     const leaf = this.#bySession.get(session);
     if (leaf) leaf.farewells.push(done);
@@ -272,8 +275,8 @@ export class AttachedLeaves {
   #heartbeat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
     const flags = message.word(1);
     const isEager = (flags & HEARTBEAT.eager) !== 0;
-    // Send only new broadcasts from now on. The leaf learns of earlier ones from the ids in the pulses (our answers to
-    // its heartbeats).
+    // The leaf has just asked us to push all broadcasts. Start with the next new one: the leaf learns of earlier ones
+    // from the ids in our answers to its heartbeats.
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
     // Never clear `isEager`, because a heartbeat without the eager flag may be an older one that arrived late.
     leaf.isEager ||= isEager;
@@ -315,8 +318,8 @@ export class AttachedLeaves {
   }
 
   /**
-   * Advances `leaf.sent` and returns the log number to send next. Returns undefined if the leaf has been sent
-   * everything, or does not get all broadcasts from us.
+   * Advances `leaf.sent` and returns the UpdateLog position of the next broadcast to push. Returns undefined if the
+   * leaf is up to date, or has not asked us to push broadcasts (`isEager`).
    */
   #next(leaf: AttachedLeaf): number | undefined {
     if (!leaf.isEager || leaf.sent >= this.#log.last) return undefined;

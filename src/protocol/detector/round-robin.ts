@@ -14,8 +14,8 @@ import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
 /** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
 const SHED_PERIODS_MAX = 5;
 /**
- * While nothing happens, this node is idle and skips most protocol periods (see ProbePace). It then probes a random
- * member only once in this many of the remaining periods.
+ * An idle node runs only a few of its protocol periods (see ProbePace). Of the periods that it runs, one in this many
+ * probes a random member.
  */
 const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
@@ -68,15 +68,14 @@ export class RoundRobin {
       // Let nextProbe() take enough steps to skip each member that is already being probed, and to wrap around at the
       // end of the probe list. Otherwise a cluster of two would probe only in every second period.
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
-      // Occasionally probe our predecessor, so that detecting its failure does not depend on heartbeats alone. There
-      // are two reasons. It sends its heartbeats to only one member (its own predecessor), and that member may be
-      // faulty. Also, an on-path attacker can replay the heartbeats of a dead member, but cannot answer a ping with a
-      // new sequence number.
+      // Occasionally probe our ring predecessor, because its heartbeats alone may not reveal its failure. First, they
+      // go to only one member (its own predecessor), which may be faulty. Second, an on-path attacker can replay the
+      // heartbeats of a dead member, but cannot answer a ping with a new sequence number.
       if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }
 
-  /** Probes a member now. When `request` is not 0, the outcome is reported as its 'done' event. */
+  /** Probes a member now. A nonzero `request` is a request id, for which a 'done' event reports the outcome. */
   probe(slot: number, request: number): void {
     if (this.#parts.context.members.hasAddress(slot))
       this.probes.add(new RoundRobinProbe(this.#parts, this, slot, request));
@@ -127,8 +126,8 @@ export class RoundRobin {
   }
 
   /**
-   * Probes a few unverified members, which are members that we know only from others (see UnverifiedMembers). This is
-   * called while most of them do not answer, because the round-robin order then leaves them out.
+   * Probes a few unverified members: those that we know only from others (see UnverifiedMembers). While most of them do
+   * not answer, the round-robin order leaves them all out, and this method probes them instead.
    */
   #probeUnverified(nowMs: number): void {
     const { kernels, scope, unverified } = this.#parts.context;

@@ -7,30 +7,30 @@ import type { SliceLeaders } from './slice-leaders.ts';
 /** A join list is sent to its receivers in a "round". A round begins once nobody has joined for this long, ms. */
 const QUIET_MS = 400;
 /**
- * On a busy machine joins come in batches. So the wait of QUIET_MS grows to three times the longest gap between two
- * joins, up to this limit, ms.
+ * The upper limit for the quiet time before a join list is sent, ms. That time starts at QUIET_MS, and grows to three
+ * times the longest gap between two joins, because on a busy machine joins arrive in batches.
  */
 const QUIET_MS_MAX = 2000;
 /** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
 /**
- * While members go on joining, a round begins at least this often, ms. On a busy machine the interval grows to
- * ROUND_SHARE times the duration of the last round, up to ROUND_MS_MAX.
+ * While members keep joining, a join list is sent (a "round" begins) at least this often, ms. On a busy machine the
+ * interval grows to ROUND_SHARE times the duration of the last round, up to ROUND_MS_MAX.
  */
 const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
- * Each join extends the deadline for the next round (see ROUND_MS) by this much, ms. So rounds become rare at hundreds
- * of joins per second. At that rate a list is outdated before its round ends, which wastes the round's cost of one
- * stream per member.
+ * Each join extends the deadline for sending the next join list (see ROUND_MS) by this much, ms. So lists become rare
+ * at hundreds of joins per second. Sending a list costs one stream per member, and at that rate the list would be
+ * outdated before it has reached them all.
  */
 const JOIN_MS = 20;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
 /**
- * The minimum interval between a leader's rounds, ms. Anybody can send the leader a list, and without this limit each
- * list could trigger a round.
+ * The minimum interval at which a slice leader forwards join lists, ms. Anybody can send the leader a list, and without
+ * this limit each one could make it contact its whole slice.
  */
 export const REPEAT_MS = 500;
 /**
@@ -56,22 +56,22 @@ export class JoinLists {
   /** The number of recent joins through us, and the slots of the joiners that we have not announced yet. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
-  /** When the last of them joined. */
+  /** When the latest member of a join burst joined through us. */
   #joinedMs = Number.NEGATIVE_INFINITY;
   #quietMs = QUIET_MS;
   /** Slots of the members that we have not announced to our slice yet. */
   readonly #forSlice = new Set<number>();
-  /** When our slice was last notified. */
+  /** When we last began to send a join list. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
-  /** When the next round was planned, when it should begin, and its latest start. */
+  /** For the next join list: when it was scheduled, when it should be sent, and the deadline for sending it. */
   #plannedMs = 0;
   #dueMs = 0;
   #latestMs = 0;
   /** When the last round began, and how long it took, ms. */
   #beganMs = 0;
   #tookMs = 0;
-  /** Members that the present round has not reached yet. */
+  /** Slots of the members that the current join list has yet to be sent to. */
   #left: number[] = [];
   #running = 0;
 
@@ -87,8 +87,8 @@ export class JoinLists {
   }
 
   /**
-   * Records a join through this node. Returns true during a join burst: a batched round then announces the member, and
-   * nothing else should.
+   * Records a join through this node. Returns true during a join burst. The member is then announced in the next join
+   * list, so the caller must not announce it.
    */
   take(nowMs: number, slot: number): boolean {
     if (this.#isEnabled) this.#leaders.update();
@@ -136,7 +136,7 @@ export class JoinLists {
     this.#forSlice.clear();
     this.#notifiedMs = nowMs;
     for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
-    // The earliest joiners are notified first.
+    // Reversed because #next() pops from the end. So the members that joined earliest get the list first.
     this.#left = this.#leaders.audience(isOwn).reverse();
     const send = this.#senderOf(Uint32Array.from(batch));
     this.#beganMs = nowMs;

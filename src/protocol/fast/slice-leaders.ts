@@ -5,7 +5,7 @@ import { FEW_SHARE } from '../base/recent-count.ts';
 import type { Context } from '../table/context.ts';
 import { watchRow } from '../table/table-fields.ts';
 
-/** Up to this many members there are no leaders: the sender of an urgent update sends it to all itself. */
+/** A cluster of up to this many members has no leaders. Each member sends its urgent updates directly to all. */
 const DIRECT_MEMBERS = 32;
 
 /** The leader of a slice. Slot -1 = none. */
@@ -28,16 +28,16 @@ export class SliceLeaders {
   readonly #ownRank: number;
   /** The leader of our slice. Slot -1: it has to be searched for. */
   readonly #leader: Leader = nobody();
-  /** Number of bits that select a slice, at the last search. */
+  /** log2 of the number of slices, as of the last search for our leader. */
   #bits = -1;
-  /** The slots of our slice, of any status. Used only when we lead it, and undefined until needed. */
+  /** Caches the result of findFollowers(). Used only when we lead our slice, and undefined until needed. */
   #followers: number[] | undefined;
   /** Number of members at the last search for our leader, and how many of them do not run the fast profile. */
   #searchedCount = 0;
   #plainCount = 0;
   /**
-   * The slot of one living member that depends on gossip, because the ring does not repair the updates that it misses.
-   * -1 = there is none.
+   * The slot of any one living member that gets missed updates only by gossip, because RingRepair does not cover it. -1
+   * = there is no such member.
    */
   #legacySlot = -1;
   /** The leader of each slice, computed once we have an update of our own to send. Slot -1: the slice is empty. */
@@ -50,11 +50,11 @@ export class SliceLeaders {
   }
 
   /**
-   * True when more than a few members run another profile, and so get updates only by gossip. RingRepair does not
-   * exchange state in such a mixed cluster, and relies on gossip to deliver missed updates.
+   * True when more than a few members do not run the fast profile, and so get updates only by gossip. In such a mixed
+   * cluster, RingRepair starts no state exchanges, and leaves it to gossip to deliver missed updates.
    *
-   * It is always false while `areAllRepaired` is true. Updates then depend on RingRepair instead of gossip, so its
-   * state exchanges must stay enabled.
+   * A cluster never counts as mixed while `areAllRepaired` is true. Missed updates are then not gossiped, so RingRepair
+   * must keep exchanging state.
    */
   get isMixed(): boolean {
     return !this.areAllRepaired && this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
@@ -103,8 +103,9 @@ export class SliceLeaders {
   }
 
   /**
-   * Returns the live members to which we send a join list. With `isOwn` (the members joined through us), these include
-   * the slice leaders. If we lead a slice, they include all its members, whatever their profile.
+   * Returns the slots of the living members to which we send a join list. If `isOwn` (the list has members that joined
+   * through us), the result includes the slice leaders. If we lead a slice, it also includes all members of that slice,
+   * whatever their profile.
    */
   audience(isOwn: boolean): number[] {
     const { members, scope } = this.#context;
@@ -131,7 +132,7 @@ export class SliceLeaders {
       this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
     if (this.#isLegacy(slot)) this.#legacySlot = slot;
     if (this.#leader.slot < 0) return false;
-    // The slot will be reused for another member.
+    // Drop the cached slots of our slice when a slot is freed, because it may be reused for a member of another slice.
     if (this.#followers !== undefined && !members.isUsed(slot)) this.#followers = undefined;
     if (slot === this.#leader.slot) {
       this.#onLeader(slot);
@@ -148,7 +149,7 @@ export class SliceLeaders {
     return false;
   }
 
-  /** Call this when the cluster has grown, or the number of slices changes. */
+  /** Recounts the members and forgets our leader. Call it when the cluster has grown or the slice count changes. */
   #count(bits: number): void {
     this.#bits = bits;
     this.#leader.slot = -1;
@@ -177,7 +178,7 @@ export class SliceLeaders {
     }
   }
 
-  /** The living members of our slice whose rank is below a limit. */
+  /** The slots of the living fast-profile members of our slice whose rank is below `limit`. */
   #ownSlice(bits: number, limit: number): number[] {
     const { table } = this.#context.kernels;
     const limits = new Float64Array(1 << bits);
@@ -262,7 +263,10 @@ export class SliceLeaders {
     return this.findFollowers().filter((slot) => isEligible(this.#context, slot));
   }
 
-  /** The slots of our slice, of any status. They are searched for once, and onMemberChange() adds later ones. */
+  /**
+   * The slots of our slice's members. The list is searched for once and cached, and onMemberChange() adds later
+   * members. It may therefore include members that have died since.
+   */
   findFollowers(): readonly number[] {
     this.#followers ??= this.#ownSlice(sliceBits(this.#context.scope.memberCount), Number.POSITIVE_INFINITY);
     return this.#followers;

@@ -56,7 +56,7 @@ export class TwoHop {
     this.#leaders = leaders;
   }
 
-  /** Returns false when the batch is full. */
+  /** Queues an update for `audience` and schedules its sending. Returns false when that audience's batch is full. */
   add(nowMs: number, audience: Audience, message: Uint8Array): boolean {
     this.#plan(nowMs);
     this.#batches[audience] ??= new UpdateBatch();
@@ -86,8 +86,9 @@ export class TwoHop {
    */
   prepare(): void {
     this.#leaders.findFollowers();
-    // If no updates are queued, no leader has died, so the next slice can have a new leader only through a join. That
-    // needs no catch-up, so record the new leader here, before #catchUp() notices the change.
+    // Record the current leader of the next slice, so that #catchUp() does not resend the recent deaths to it
+    // needlessly. This is safe only while nothing is queued: no leader has died then, so any change of leader is due to
+    // a join.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 
@@ -104,7 +105,10 @@ export class TwoHop {
     if (!this.#isPaused) this.#tickAt(nowMs);
   }
 
-  /** Schedules the next tick. A leader's timer gets no priority: if it fires late, the packets are only fuller. */
+  /**
+   * Schedules the next tick. The timer is prioritized unless we lead a slice: a leader's late tick does no harm,
+   * because it only batches more updates into each packet.
+   */
   #tickAt(ms: number): void {
     const { timers } = this.#context;
     timers.schedule(ms, TIMER.urgentNews, 0);
@@ -117,8 +121,9 @@ export class TwoHop {
    */
   #catchUp(nowMs: number): void {
     const next = this.#leaders.nextLeader();
-    // A leader that is only outranked has passed everything on. And its replacement may be back from a partition, and
-    // would take our old deaths of the members on its side for news.
+    // Resend the deaths only if the next slice's previous leader has failed. If it was merely replaced by a member with
+    // a lower rank, it has forwarded everything. Resending could then even do harm: the new leader may be back from a
+    // partition, and would take our outdated reports that the members on its side are dead for news.
     const hasFailed = this.#nextLeader >= 0 && this.#context.members.status(this.#nextLeader) > STATUS.suspect;
     if (hasFailed) this.#nextCatchUp = this.#newCatchUp(nowMs);
     this.#nextLeader = next;

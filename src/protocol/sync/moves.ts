@@ -5,7 +5,7 @@ import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
-/** Maximum number of moves that are checked at the same time. It is limited because anybody can report a move. */
+/** Maximum number of reported address changes that are checked at once. Anybody can send such a report. */
 export const MOVE_CHECKS_MAX = 3;
 /** Unanswered pings to the old address before we believe that nobody is there. */
 const PINGS = 3;

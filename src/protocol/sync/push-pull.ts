@@ -32,8 +32,8 @@ const EARLY_PERIOD_MS = 1000;
  */
 const REPAIR_EXCHANGES = 3;
 /**
- * After a join burst, a failed exchange is retried at once, up to this many times. Even if half of the members are
- * gone, only one member in a thousand fails that often.
+ * After a join burst, a failed exchange is retried at once with a random member, up to this many times. Even if half of
+ * the members are gone, the chance that all retries fail is only one in a thousand.
  */
 const RETRIES = 10;
 /**
@@ -42,9 +42,9 @@ const RETRIES = 10;
  */
 const SHED_MAX = 10;
 const SHED_PAUSE_MS = 5000;
-/** While we wait for a join list (see JoinLists), an exchange is postponed by one to two times this, ms. */
+/** While we wait for a join list (see JoinLists), an exchange is postponed by a random 1 to 2 x AWAITED_MS. */
 const AWAITED_MS = 5000;
-/** When an awaited join list is lost, the first exchange follows after one to two times this delay, ms. */
+/** When the join list that we await is lost, the first exchange follows after a random 1 to 2 x LIST_LOST_MS. */
 const LIST_LOST_MS = 2000;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
@@ -66,7 +66,7 @@ export class PushPull {
    */
   #hasCluster = false;
   #tickToken = 0;
-  /** Number of early exchanges since the last join. These are the extra exchanges soon after a join. */
+  /** Counts the early exchanges (extra ones soon after a join). Each step doubles the delay before the next. */
   #earlyStep = 0;
   /** The timer token of the next early exchange, or 0 when none is planned. */
   #earlyToken = 0;
@@ -95,8 +95,8 @@ export class PushPull {
   start(nowMs: number): void {
     const { config, prng, timers } = this.#context;
     if (config.pushPullIntervalMs === 0) return;
-    // A random delay plus the whole interval, so that members of a new cluster do not all exchange at the
-    // same time.
+    // The first exchange comes after one whole interval plus a random delay. The delay keeps the members of a new
+    // cluster from all exchanging at the same time.
     const delayMs = Math.floor(prng.unit() * config.pushPullIntervalMs);
     this.#tickToken = timers.schedule(nowMs + delayMs + this.#intervalMs(), TIMER.pushPullTick, 0);
   }
@@ -115,14 +115,15 @@ export class PushPull {
 
   /** Exchanges state with one random member. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    // Skip the exchange under overload. It would fetch deaths that are already on their way to us as updates, and would
-    // make them more costly. Unlike an update, a row in an exchange does not say whether a majority has confirmed the
-    // death. So we would have to check each death ourselves, and so would every member to which we forward it.
+    // Skip the exchange under overload. It would fetch deaths that are already on their way to us as updates, and a
+    // death costs more when it comes from an exchange. An update says whether a majority has confirmed the death, but
+    // an exchanged row does not. So we would have to check each death ourselves, as would every member that we forward
+    // it to.
     const isShed = this.#shedding.sheds(lateMs);
     const pauseMs = isShed ? Math.min(SHED_PAUSE_MS, this.#intervalMs()) : this.#intervalMs();
     this.#tickToken = this.#context.timers.schedule(nowMs + pauseMs, TIMER.pushPullTick, 0);
     if (isShed) return;
-    // An exchange is planned for the time after the join burst.
+    // Skip this regular exchange while we expect a join list, if an extra one is already planned for after the burst.
     if (this.#earlyToken !== 0 && this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#exchangeWithAnyone(nowMs, () => {});
   }
@@ -138,13 +139,14 @@ export class PushPull {
     if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
-  /** An exchange after a join or a join burst. `lateMs` is how late the timer fired. */
+  /** Runs an early exchange: an extra one soon after a join or a join burst. `lateMs` is how late the timer fired. */
   earlyTick(nowMs: number, lateMs: number): void {
     if (this.#context.joinBurst.phase(nowMs) === BURST.listAwaited) {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
       return;
     }
-    // Under overload, the updates that we lack may be in flight, or unread in the sockets of other members.
+    // Postpone the exchange under overload. The updates that we lack are then probably not lost but only delayed: they
+    // may be in flight, or unread in the sockets of other members.
     if (this.#shedding.sheds(lateMs)) {
       this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
       return;
@@ -155,8 +157,8 @@ export class PushPull {
     this.#earlyStep++;
     if (isInsisting) {
       this.#forcedExchanges--;
-      // Plan the next exchange now and not when this one ends, which may take until its timeout: a dead machine does
-      // not even refuse a connection.
+      // Plan the next exchange now, without waiting for this one to end. If the peer's machine is dead, it does not
+      // even refuse the connection, so this exchange would last until its timeout.
       this.#scheduleEarly(nowMs);
     }
     this.#exchangeWithAnyone(nowMs, (atMs, error, aliveBefore) => {
@@ -216,7 +218,7 @@ export class PushPull {
     this.planRepairExchanges(nowMs, LIST_LOST_MS);
   }
 
-  /** Schedules one exchange for after a join burst that a list has announced. */
+  /** Called when a join list has arrived. Schedules one exchange for the time when the join burst should be over. */
   planAfterList(nowMs: number): void {
     // Cap the delay by the regular interval, because tick() skips regular exchanges while this one is planned.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
@@ -286,7 +288,7 @@ export class PushPull {
     );
   }
 
-  /** Sets the callback for each member with which we have exchanged state. */
+  /** Sets the callback that is called after each successful exchange that we have started, with the peer's slot. */
   onExchanged(report: (nowMs: number, slot: number, isJoin: boolean) => void): void {
     this.#onExchanged = report;
   }
@@ -332,8 +334,9 @@ export class PushPull {
   }
 
   /**
-   * Answers the state of another member. Our answer is made before their state is merged (protocol §7.6 step 3). With
-   * `mayDefer` it returns only which state to send, and the driver encodes that state in several turns.
+   * Answers another member's push/pull with our own state, and then merges that member's state (protocol §7.6 step 3).
+   * With `mayDefer` it does not encode the answer. It returns only which kind of state to send, and the driver encodes
+   * that state over several turns of the event loop.
    */
   answer(nowMs: number, message: Uint8Array, mayDefer: boolean): Uint8Array | WantedState | undefined {
     const head = parsePushPull(message);
@@ -361,7 +364,7 @@ export class PushPull {
     return readsLists && this.#context.members.find(record.name) < 0 ? 'crowd' : 'join';
   }
 
-  /** Our state as a push/pull message, written in several turns. */
+  /** Returns an incremental encoder that writes our state as a push/pull message, over several event-loop turns. */
   draft(state: WantedState): StateDraft {
     const { config, kernels, unverified } = this.#context;
     const join = state !== 'exchange';
@@ -392,7 +395,7 @@ export class PushPull {
     this.#merger.start(nowMs, message, head, join, source, true, report);
   }
 
-  /** The next turn of merging a large state. */
+  /** Continues to merge a large received state, which takes several turns of the event loop. */
   mergeTurn(nowMs: number): void {
     this.#merger.run(nowMs);
   }
@@ -403,8 +406,9 @@ export class PushPull {
 }
 
 /**
- * Returns the SOURCE of a received state. `hasCompany` is true if we already belong to a cluster with other members. If
- * not, we join as a single node, and nobody needs us to announce the members in that state.
+ * Classifies a received state as a SOURCE value. `hasCompany` is true if we already belong to a cluster with other
+ * members. A join without company is a `firstJoin`: we have no old cluster that must be told about the received
+ * members.
  */
 function sourceOf(join: boolean, hasCompany: boolean): number {
   if (!join) return SOURCE.exchange;

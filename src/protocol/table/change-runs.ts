@@ -3,7 +3,10 @@ import { CHANGE } from '../../kernels/layout.ts';
 import { STATUS } from '../../wire/constants.ts';
 import type { Context } from './context.ts';
 
-/** Selects changes by their first word, which holds kind, previous status and flags. */
+/**
+ * A filter for member table changes: one matches if `(word & mask) === value`, where `word` is its first u32. That word
+ * holds the kind of change, the member's previous status and the flags.
+ */
 export interface RunKind {
   readonly mask: number;
   readonly value: number;
@@ -24,7 +27,7 @@ export const JOINS: RunKind = {
   value: headOf(CHANGE_KIND.alive, STATUS.dead, 0),
 };
 
-/** Selects metadata changes of living members that have no other consequences. */
+/** Selects changes in which only the metadata of an alive member has changed. */
 export const UPDATES: RunKind = {
   mask: headOf(255, 255, OWN_EFFECTS | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged),
   value: headOf(CHANGE_KIND.alive, STATUS.alive, CHANGE_FLAG.metaChanged),
@@ -33,8 +36,8 @@ export const UPDATES: RunKind = {
 const NO_SLOTS = new Int32Array(0);
 
 /**
- * Returns the slots of a run: the consecutive changes of this kind that start at change `first` and end by `end`. A run
- * is handled as a whole, because thousands of changes may arrive before V8 has optimised the general path.
+ * Returns the member slots of the consecutive changes that match the filter, from index `first` up to at most `end`.
+ * The caller handles them in bulk, because thousands of changes may arrive before V8 has optimised the general path.
  */
 export function slotsOfRun({ kernels }: Context, { mask, value }: RunKind, first: number, end: number): Int32Array {
   const { outOffset, u32 } = kernels.table;

@@ -14,7 +14,7 @@ const PIECE_BYTES = 65_536;
 
 type Connected = (outcome: StreamConnection | Error) => void;
 
-/** The content of an arrival: bytes, the end of one direction (undefined), or a reset. */
+/** What one side of a stream can receive: bytes, the end of the stream (undefined), or a reset (an Error). */
 type Arrival = Uint8Array | Error | undefined;
 
 /**
@@ -32,7 +32,7 @@ export class StreamCourier {
     this.#network = network;
   }
 
-  /** `target` is undefined when nobody has this address. */
+  /** Opens a stream from `from` to `target`. `target` is undefined when no node has the dialled address. */
   connect(from: SimNode, target: SimNode | undefined, timeoutMs: number, done: Connected): void {
     const timeline = this.#timeline;
     const there = target ? this.delay(from, target, 0) : -1;
@@ -90,17 +90,17 @@ class SimStream implements StreamConnection {
   readonly #timeline: Timeline;
   readonly #node: SimNode;
   readonly #life: number;
-  /** True when this side's first message will break off in the middle and end the stream. */
+  /** Fault injection: when true, this side's first write is cut off halfway, and the stream is reset. */
   #isBreaking: boolean;
   /** Pieces on their way to this side, in order. */
   readonly #arrivals: Arrival[] = [];
-  /** When the last of them arrives. */
+  /** When the last piece in #arrivals is due to arrive. */
   #lastMs = 0;
-  /** True when nothing that this side sends arrives any more. */
+  /** True once the network has dropped a piece from this side. Everything that it sends afterwards is lost too. */
   #isSilent = false;
   /** This side has sent its last byte. */
   #isEnded = false;
-  /** This side has closed the stream at once. */
+  /** True after destroy(): this side has closed both directions, and refuses incoming data. */
   #isDestroyed = false;
   #hasHeardEnd = false;
   #onData: (chunk: Uint8Array) => void = () => {};
@@ -197,8 +197,8 @@ class SimStream implements StreamConnection {
   }
 
   /**
-   * Handles the oldest chunk that has arrived. Chunks wait in their own queue, not in the timeline's steps, so that
-   * they stay in order. After a pause, the steps of a process may run in any order.
+   * Handles the oldest chunk in #arrivals. The chunk is taken from that queue instead of being captured by its timeline
+   * callback, because the callbacks of a paused process may run in any order when it resumes.
    */
   #arrive(): void {
     const what = this.#arrivals.shift();
@@ -219,7 +219,7 @@ class SimStream implements StreamConnection {
   }
 }
 
-/** An error like those of the system. */
+/** Creates an error that looks like a socket error from the operating system. */
 function systemError(code: 'ECONNREFUSED' | 'ECONNRESET'): Error {
   return Object.assign(new Error(code), { code });
 }

@@ -7,13 +7,13 @@ import type { SimNode } from './sim-node.ts';
 /** The simulation from the point of view of a node's program, for one process of the node. */
 export interface NodeEnvironment {
   readonly clock: Clock;
-  /** Calls the node's engine, then does what it asks for. */
+  /** Runs `step`, which calls the node's engine, and then carries out the actions that the engine has requested. */
   turn<T>(step: (nowMs: number) => T): T;
-  /** Addresses by the names of nodes. */
+  /** Resolves a node's name to its address. */
   addressOf(name: string): Address | undefined;
   /** True while the program of this node is blocked, which a real node would announce as a stall. */
   isBlocked(name: string): boolean;
-  /** The program has received an answer, so its promises may settle now. */
+  /** Tells the simulation that the program has received an answer, so that it lets the program's promises settle. */
   onInput(): void;
   /** Ends the node. */
   stop(): void;
@@ -47,7 +47,8 @@ export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
     // Ignore calls from an ended process, whose promises may still be running.
     soon: (run) => node.life === life && timeline.at(0, node, asInput(run)),
     after: (ms, run) => {
-      // A timer may be cancelled while it is in the backlog.
+      // Cancelling the timeline's timer is not enough: it may have fired already, with its callback held back by
+      // blockProgram(). So the callback also checks this flag.
       let isWanted = node.life === life;
       const cancel = timeline.timer(
         ms,

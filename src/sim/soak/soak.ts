@@ -11,7 +11,7 @@ import { type SoakClock, Workload, type Writer } from './workload.ts';
 const STEP_MS = 250;
 /** A write must have reached all members after this time, ms. */
 const DELIVERY_MS = 1000;
-/** Replaces DELIVERY_MS when writes spread by gossip, and while a member that has ended still counts as alive. */
+/** The longer delivery limit, ms. It applies if writes spread by gossip, or while a stopped member counts as alive. */
 const SLOW_DELIVERY_MS = 6000;
 /** After a value or an owner has expired, its 'expire' event must come within this time, ms. */
 const EXPIRY_MS = 2500;
@@ -25,7 +25,7 @@ const LAN = { ringIntervalMs: 0, urgentNews: false };
 
 interface Replica extends Writer {
   readonly mirror: Mirror;
-  /** The time of the fastest clock when the map was synced. */
+  /** When the map was synced, as read on a wall clock that is ahead by the maximum skew. */
   readonly syncedMs: number;
 }
 
@@ -36,18 +36,18 @@ interface Member {
   /** `opened` holds all maps that the member has opened, by name. `replicas` holds those that have also synced. */
   readonly opened: Map<string, ClusterMap>;
   readonly replicas: Map<string, Replica>;
-  /** Since when it has had a registry. */
+  /** When the member opened the registry and registered its service. */
   registryMs?: number;
-  /** It is about to end, and writes no more. */
+  /** True when the member is about to stop, and makes no more writes. */
   isEnding: boolean;
 }
 
-/** A member that has ended, and that some member still lists as living. */
+/** A member that has stopped or crashed, but that at least one other member still lists as living. */
 interface Ending {
   readonly name: string;
   /**
-   * The versions (model.ts) that stand for the removal of this member's records, each with a delay in ms. The delay
-   * starts once no member lists this one any more. When it is over, all readers must see the removal.
+   * The expected removals of this member's records. Each is a Version (model.ts) with a time limit in ms, by which all
+   * readers must see the removal. The limit counts from when no member lists this member any more.
    */
   readonly versions: readonly (readonly [Version, number])[];
 }
@@ -152,7 +152,7 @@ export class Soak {
     await this.#await(old.cluster.leave());
   }
 
-  /** True when, for each of the named maps that this member has open, another member has a complete copy. */
+  /** True when losing this member loses no data: each of the named maps that it has open is also synced elsewhere. */
   #isDispensable(member: Member, names: readonly string[]): boolean {
     const others = [...this.#members].filter((other) => other !== member && !other.isEnding);
     return names.every((name) => !member.opened.has(name) || others.some(({ replicas }) => replicas.has(name)));
@@ -170,8 +170,8 @@ export class Soak {
         versions.push([version, keptMs + lateMs]);
       }
     };
-    // Set no deadline for the removal in a run with release 0.3.0. In that release, each member that joins restarts the
-    // TTL of a departed owner's records.
+    // Set no deadline for removing this member's records if some members run release 0.3.0. In that release, each
+    // member that joins restarts the TTL of a departed owner's records.
     const lateMs = this.#plan.isMixed ? Number.POSITIVE_INFINITY : EXPIRY_MS;
     for (const { model } of this.#workloads.values()) end(model, `own/${name}/`, OWNER_TTL_MS, lateMs);
     end(this.#services, `${name}/`, 0, STEP_MS);
@@ -294,7 +294,7 @@ export class Soak {
     const { records, tombstones } = stats;
     const tombstonesMax = workload.tombstonesMax(TOMBSTONE_MS + 2 * this.#plan.skewMs);
     if (tombstones > tombstonesMax) return `growth: ${tombstones} tombstones, expected at most ${tombstonesMax}`;
-    // Each member that has run in the last seconds may have a record with the checksum of its tombstones.
+    // `members + 8` allows for one extra record per current or recent member: the checksum of its tombstones.
     const recordsMax = workload.valuesMax + tombstonesMax + this.#plan.members + 8;
     return records > recordsMax ? `growth: ${records} records, expected at most ${recordsMax}` : undefined;
   }

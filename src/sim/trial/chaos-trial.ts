@@ -9,8 +9,8 @@ import { stage } from './play.ts';
 const MINUTE_MS = 60_000;
 
 /**
- * The sizes and lengths of trials. A trial costs about its members times its duration, so large or long ones are drawn
- * rarely. `per` says how many of 1,000 seeds get that scale.
+ * The sizes and durations of trials. A trial's cost is about its member count times its duration, so large or long ones
+ * are rare. `per` is the frequency of a scale, per 1,000 seeds.
  */
 const SCALES = [
   { per: 950, members: [4, 8], minutes: [1, 2], gapMs: 3000, operationMs: 1000 },

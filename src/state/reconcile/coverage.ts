@@ -2,7 +2,7 @@ import type { Cover, WriterLogView, WriterVersion } from './port.ts';
 
 /** An upper estimate of a WriterVersion's encoded size, bytes, without the writer's name and without `ahead`. */
 const VERSION_BYTES = 20;
-/** An upper estimate of the encoded size of one run in `ahead`, bytes. */
+/** An upper estimate of the encoded size of one range of sequence numbers in WriterVersion's `ahead`, bytes. */
 const RUN_BYTES = 8;
 
 /**
@@ -36,7 +36,7 @@ export function uncovered(mine: WriterVersion | undefined, theirs: WriterVersion
   return spans;
 }
 
-/** Converts a whole version into a list of covers. */
+/** Returns one Cover (port.ts) for each range of sequence numbers that `version` has seen. */
 export function coversOf(version: WriterVersion): Cover[] {
   const spans = spansOf(version);
   const covers: Cover[] = [];
@@ -46,7 +46,7 @@ export function coversOf(version: WriterVersion): Cover[] {
   return covers;
 }
 
-/** Bytes of a version with at most `runsMax` runs, rounded up. */
+/** An upper estimate of a version's encoded size, bytes, when at most `runsMax` ranges of `ahead` are sent. */
 export function versionBytes({ writer, ahead }: WriterVersion, runsMax: number): number {
   return VERSION_BYTES + writer.length + RUN_BYTES * Math.min(runsMax, ahead.length >>> 1);
 }

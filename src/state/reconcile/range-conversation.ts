@@ -36,23 +36,26 @@ export interface RangePlan {
    * the root then has 2^splitBits children, like any other range.
    */
   readonly openBits: number;
-  /** Number of children of any node other than the root, as a power of two. */
+  /** Each range below the root is split into 2^splitBits sub-ranges. */
   readonly splitBits: number;
   /**
    * A range with at most this many records is sent as a list of ids instead of being split further. With 0, ranges are
    * listed only at `leafDepth`.
    */
   readonly leafItems: number;
-  /** Ranges at this depth are always listed. */
+  /** A range at this depth is never split further. It is always sent as a list of record ids. */
   readonly leafDepth: number;
-  /** The number of 32-bit words in a fingerprint and in an id: 1 (mixed with the salt of the exchange) or 2. */
+  /**
+   * The size of a range's fingerprint (`sumWords`) and of a record's id (`idWords`), in 32-bit words. A value of only
+   * one word is mixed with the salt of the exchange.
+   */
   readonly sumWords: 1 | 2;
   readonly idWords: 1 | 2;
 }
 
-/** Maximum number of bytes of versions in one message. The remaining writers come in a later exchange. */
+/** Maximum size of the WriterVersions in one message, bytes. Those that do not fit follow in a later exchange. */
 const VERSIONS_BYTES_MAX = 2048;
-/** Maximum number of runs of a writer in one message. */
+/** Maximum number of sequence ranges (`ahead` in WriterVersion) that one message lists for each writer. */
 const RUNS_MAX = 16;
 /**
  * Maximum number of pending tasks (see Task). Even a few thousand are unusual, because the tree is walked depth first.
@@ -60,8 +63,8 @@ const RUNS_MAX = 16;
  */
 const TASKS_MAX = 131_072;
 /**
- * If the peer sends a list or a request for a range in which we have more records than this, we answer with the sums of
- * sub-ranges instead. No honest peer would have listed such a large range.
+ * Maximum number of our records in a range that we compare id by id. If the peer lists or requests ids in a range where
+ * we have more, we answer with the sums of its sub-ranges instead. An honest peer never lists such a large range.
  */
 const LISTED_MAX = 1024;
 /**
@@ -79,7 +82,7 @@ const SENT_EXTRA = 4096;
 const SEND_AT_ONCE = 64;
 
 type Task =
-  /** Answer with our sums or our list. */
+  /** The range differs. Answer with the sums of its sub-ranges, or with our record ids in it if it is small. */
   | { readonly kind: 'split'; readonly range: Range }
   /** The peer has nothing in this range, so send all of it. */
   | { readonly kind: 'send'; readonly range: Range }
@@ -116,8 +119,8 @@ export class RangeConversation implements Conversation {
   /** True when a record did not fit into the present message. */
   #isFull = false;
   /**
-   * The writers whose records were sent or received. When not all versions (WriterVersion in port.ts) fit into a
-   * message, those of these writers go first.
+   * The writers whose records were sent or received in this exchange. Their WriterVersions (port.ts) take priority when
+   * a message has no room for those of all writers.
    */
   readonly #touched = new Set<string>();
 
@@ -210,7 +213,7 @@ export class RangeConversation implements Conversation {
 
   #compareSums({ prefix, depth, bits, sums }: SumsPart, tasks: Task[]): void {
     const { sumWords } = this.#plan;
-    // When one side is empty, the range is handled as a whole.
+    // Our store is empty, so there are no sums to compare. #sort() requests the whole hash space at once instead.
     if (this.#store.index.size === 0) return;
     const mine = new Uint32Array(sumWords);
     for (let i = 0; i < 1 << bits; i++) {
@@ -281,7 +284,7 @@ export class RangeConversation implements Conversation {
     return { prefix, depth, bits, sums };
   }
 
-  /** Writes the fingerprint to `out`. The sum itself is then in #sum. */
+  /** Writes a range's fingerprint to `out[at]`. As a side effect, it leaves the range's full sum in #sum. */
   #fingerprint({ prefix, depth }: Range, out: Uint32Array, at: number): void {
     const sum = this.#sum;
     this.#store.index.sum(prefix, depth, sum);
@@ -370,7 +373,7 @@ export class RangeConversation implements Conversation {
     else ids.push(low, high);
   }
 
-  /** The id as one number. When an id has two words, it uses the lower 53 bits, which is enough within one range. */
+  /** A record's id as one number. Of a two-word id it keeps the lower 53 bits, which suffice within one range. */
   #ownId(low: number, high: number): number {
     return this.#plan.idWords === 1 ? shortId(low, high, this.#salt) : low + (high & 0x1fffff) * 4294967296;
   }
@@ -389,25 +392,26 @@ export class RangeConversation implements Conversation {
     const isCovered = this.#isCovered(roots);
     if (this.#isOpener && (isCovered || !isEqual)) return this.#exchangeState.end();
     const versions = isCovered ? [] : this.#versions;
-    // The records are equal but the coverage is not, and the peer has not reported its coverage. So one more turn
-    // follows, after which each side has the coverage of both.
+    // If the records are equal but the two stores have seen different writes (coverage), each side needs the other's
+    // coverage. If the opener has not sent its own yet, keep the exchange open for one more message.
     const isOneMore = isEqual && !isCovered && theirs.versions.length === 0 && !this.#isOpener;
     this.#exchangeState.isOver = !isOneMore;
     const reply = this.#send(draft, isOneMore ? 0 : RANGE_FLAG.last, roots, versions);
     return { reply, isDone: !isOneMore, refused: undefined };
   }
 
-  /** Makes a message of the collected parts. More may follow. */
+  /** Encodes `draft` as our next message. If tasks remain, its flags tell the peer that more messages follow. */
   #say(draft: RangeDraft): Uint8Array {
     const hasMore = this.#tasks.length > 0;
-    // Send the next message without waiting only if this one has records. One with only sums or lists needs an answer.
+    // If this message carries records, the next one may follow without waiting for a reply (streaming). A message with
+    // only sums or id lists needs the peer's reply first.
     const isStream = this.#exchangeState.stream(hasMore && draft.entries > 0);
     if (hasMore) return this.#send(draft, isStream ? RANGE_FLAG.stream : RANGE_FLAG.more, undefined, []);
     const roots = this.#roots();
     return this.#send(draft, 0, roots, draft.isAsking || this.#isCovered(roots) ? [] : this.#versions);
   }
 
-  /** False when the peer has reported its coverage and it differs from ours. */
+  /** True when both stores have seen the same writes, or when the peer has not reported what it has seen. */
   #isCovered({ versions }: Roots): boolean {
     return this.#theirRoots === undefined || isSame(this.#theirRoots.versions, versions);
   }

@@ -120,7 +120,7 @@ export class SequenceList {
     return sequence !== 0 && sequence === this.#onlySequence;
   }
 
-  /** The first block whose last sequence is not below this one; the number of blocks when there is none. */
+  /** Index of the first block whose last sequence is >= `sequence`; the number of blocks when there is none. */
   #blockOf(sequence: number): number {
     let low = 0;
     let high = this.#blocks.length;
@@ -143,7 +143,7 @@ export class SequenceList {
   }
 }
 
-/** Index of the first sequence that is not below this one. */
+/** Binary search for the array index of the first sequence in `block` that is >= `sequence`. */
 function placeIn(block: Block, sequence: number): number {
   let low = 0;
   let high = block.length >>> 1;

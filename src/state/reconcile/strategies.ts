@@ -47,7 +47,7 @@ export const SCUTTLEBUTT: Strategy = {
   converse: (store, options) => new ScuttlebuttConversation(store, { ...options, id: STRATEGY_ID.scuttlebutt }),
 };
 
-/** The peel-back strategy. It needs a store with a list of recent changes. */
+/** Sends the most recently changed records first, until the checksums match. The store must list its changes. */
 export const PEEL_BACK: Strategy = {
   name: 'peel-back',
   id: STRATEGY_ID.peelBack,

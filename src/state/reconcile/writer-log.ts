@@ -9,32 +9,32 @@ import { SequenceList } from './sequence-list.ts';
 const AHEAD_MAX = 256;
 
 /**
- * Once this many writers are known, a new writer is added only when we store one of its records. A member's mere report
- * that it has seen a writer's sequences is then ignored. A member could otherwise invent any number of writers.
+ * Limits the number of writers, which a member could otherwise invent without bound. At the limit, cover() ignores
+ * unknown writers. A new writer is then added only when we store one of its records.
  */
 const WRITERS_MAX = 65_536;
 
 /**
- * When a writer's `ahead` list has this many runs, the writer has too many gaps for a digest (`isGappy`). The value is
- * below AHEAD_MAX, and also below the number of runs that a digest can list (RUNS_MAX in scuttlebutt.ts).
+ * `isGappy` becomes true when the sequences that we have seen of one writer have this many gaps (runs in `ahead`). The
+ * value is below AHEAD_MAX, and below the number of runs that a digest can list (RUNS_MAX in scuttlebutt.ts).
  */
 export const GAPS_MAX = 200;
 
 const NO_RUNS: number[] = [];
 
-/** The records of a writer, and its version. */
+/** One writer's stored records, and which of its sequence numbers we have seen (see WriterVersion). */
 class Writer extends SequenceList {
   readonly name: string;
   max = 0;
   gc = 0;
   ahead = NO_RUNS;
   /**
-   * The hash that this writer's version currently contributes to the sum of all versions, as signed words; 0, 0 when it
-   * contributes nothing.
+   * The two signed 32-bit halves of the hash of this writer's version, as last added to WriterLog's `sum`. Both are 0
+   * when the writer is not part of that sum.
    */
   low = 0;
   high = 0;
-  /** The hash of its name, as signed words; 0, 0 until it is needed. */
+  /** The two signed 32-bit halves of the hash of `name`. Both are 0 until the hash is first needed. */
   nameLow = 0;
   nameHigh = 0;
   isDirty = false;
@@ -50,9 +50,11 @@ class Writer extends SequenceList {
 }
 
 /**
- * Indexes records by writer and sequence, and tracks which sequences of each writer the store has seen ("covers", see
- * WriterVersion in port.ts). This is max(map) in van Renesse et al. 2008, and the max and gc versions in chitchat.
- * Rumors arrive in any order, so sequences beyond a gap are remembered as runs until the gap is filled.
+ * Indexes records by writer and sequence number, and tracks which sequence numbers of each writer the store has seen,
+ * or "covers" (WriterVersion in port.ts). Rumors arrive in any order, so numbers beyond a gap are remembered as ranges
+ * ("runs") until the gap is filled.
+ *
+ * This corresponds to max(map) in van Renesse et al. 2008, and to the max and gc versions in chitchat.
  */
 export class WriterLog implements WriterLogView {
   readonly #sum: RangeSum = { count: 0, low: 0, high: 0 };
@@ -79,7 +81,7 @@ export class WriterLog implements WriterLogView {
     for (const writer of this.#dirty) {
       const { max, gc } = writer;
       this.#count(writer, -1);
-      // A writer with an empty version does not count.
+      // A writer of which we have seen nothing (`max` and `gc` are 0) is left out of the sum.
       const isEmpty = max + gc === 0;
       if (!isEmpty) this.#hashVersion(writer);
       writer.low = isEmpty ? 0 : this.#hash.low | 0;
@@ -122,7 +124,7 @@ export class WriterLog implements WriterLogView {
     return this.#find(writer)?.get(sequence) ?? -1;
   }
 
-  /** Adds a stored record. This does not change coverage. Returns the interned name of the writer. */
+  /** Indexes a stored record, without marking it as seen (cover() does that). Returns the interned writer name. */
   add(name: string, sequence: number, slot: number): string {
     const writer = this.#writer(name);
     writer.set(sequence, slot);
@@ -130,8 +132,9 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Removes a record that was deleted or replaced. Returns false when it is not here. Another record may have the same
-   * writer and sequence, because a member that is malicious or has lost its state can reuse them.
+   * Removes a record that was deleted or replaced. Returns false unless this writer and sequence map to `slot`. The
+   * slot is checked because two records can have the same writer and sequence: a member that is malicious or has lost
+   * its state may reuse them.
    */
   remove(writer: string, sequence: number, slot: number): boolean {
     const list = this.#find(writer);
@@ -147,8 +150,8 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Marks everything of `writer` after `from` up to `to` as covered. For a single write: cover(writer,
-   * sequence - 1, sequence).
+   * Marks the sequence numbers (from, to] of the writer `name` as seen. For a single write, call `cover(name, sequence
+   * - 1, sequence)`.
    */
   cover(name: string, from: number, to: number): void {
     if (this.#writers.size >= WRITERS_MAX && !this.#writers.has(name)) return;
@@ -162,7 +165,8 @@ export class WriterLog implements WriterLogView {
     const { ahead } = writer;
     let first = from + 1;
     let last = to;
-    // Runs that end before this one stay. Runs that touch it are merged with it.
+    // Insert the range [first, last] into the sorted ranges of `ahead`, merging it with those that it overlaps or
+    // touches.
     const at = runAt(ahead, first - 1);
     let end = at;
     for (; end < ahead.length && (ahead[end] as number) <= last + 1; end += 2) {

@@ -22,7 +22,7 @@ export class LargeRecords {
     this.#store = store;
   }
 
-  /** The request for the named records that we lack; undefined when there are none. */
+  /** Encodes a request for those records in `names` that we lack. Returns undefined when there are none. */
   request(nowMs: number, names: readonly RecordName[]): Uint8Array | undefined {
     const { log } = this.#store.table;
     const wanted = names.filter(
