@@ -14,7 +14,7 @@
 
 namespace hearsay::kernels {
 
-/// A string to which later rows may refer.
+/// An entry of the block's string dictionary. Later rows refer to the string by its index.
 struct DeltaEntry {
   uint32_t offset;
   uint32_t length;
@@ -105,7 +105,7 @@ class DeltaReader {
  private:
   static constexpr uint32_t kChecksumBytes = 4;
   static constexpr uint32_t kVsn = 6;
-  /// Layers and versions, the first bytes of a profile.
+  /// The length of the "abilities" at the start of a member's profile: its supported layers and protocol versions.
   static constexpr uint32_t kAbilities = layout::profile::port;
   static constexpr uint32_t kHead = layout::kDeltaColumns;
 
@@ -254,7 +254,7 @@ class DeltaReader {
     if (dictionary_count_ < dictionary_capacity_) dictionary_[dictionary_count_++] = string_;
   }
 
-  /// Reserves bytes in the scratch.
+  /// Reserves `length` bytes in the codec's scratch area, and returns their offset.
   uint32_t reserve(uint64_t length) {
     const uint32_t at = scratch_;
     if (failed_ == 0 && length > scratch_end_ - at) fail(layout::reject::malformed);
@@ -296,7 +296,7 @@ class DeltaReader {
     return 0;
   }
 
-  /// Keeps only the first failure.
+  /// Records a REJECT code, unless an earlier failure has already set one.
   void fail(uint32_t code) {
     if (failed_ == 0) failed_ = code;
   }

@@ -82,9 +82,9 @@ class MemberRows {
  public:
   static constexpr uint32_t kNone = 0xffffffffu;
 
-  /// These three fields describe the call that is in progress. note() uses them when it writes a journal entry.
-  /// `is_fast_merge` is set during a merge on the fast path. Changes then go only to the journal, and not to the list
-  /// of changes (the section OUT).
+  /// The context of the current call into the kernel, which note() uses for journal entries. `is_fast_merge` is set
+  /// during a merge on the fast path, whose changes go only to the journal and not to the list of changes (section
+  /// OUT).
   double now_ms = 0;
   bool is_fast_merge = false;
   uint32_t accuser = 0;
@@ -148,7 +148,7 @@ class MemberRows {
 
   uint32_t live() const { return std::min(word(layout::header::live), capacity_); }
 
-  /// Returns a valid row even for an invalid slot.
+  /// Returns the row in `slot`. An out-of-range slot yields row 0, so the access is always in bounds.
   Row& row(uint32_t slot) { return rows_[slot < capacity_ ? slot : 0]; }
   const Row& row(uint32_t slot) const { return rows_[slot < capacity_ ? slot : 0]; }
 
@@ -310,7 +310,7 @@ class MemberRows {
   }
 
   uint32_t change_count() const { return std::min(word(layout::table::outCount), out_capacity_); }
-  /// `index` is below change_count().
+  /// Returns an entry of the list of changes. `index` must be below change_count().
   const Change& change(uint32_t index) const { return out_[index]; }
 
   /// Signals a change to readers on other threads.

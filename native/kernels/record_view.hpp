@@ -73,7 +73,7 @@ class RecordView {
     return value;
   }
   bool is_inside(uint32_t offset, uint32_t length) const { return uint64_t{offset} + length <= length_; }
-  /// For a range that is_inside() has accepted.
+  /// Returns a range of the arena's bytes. The caller must first check the range with is_inside().
   std::span<const uint8_t> bytes(uint32_t offset, uint32_t length) const { return {base_ + offset, length}; }
 
  private:

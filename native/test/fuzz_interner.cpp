@@ -1,4 +1,4 @@
-// Fuzz target of the interner. It compares the calls with a model, and damages the arena between them.
+// Fuzz target of the interner. It checks each call's result against a model, and corrupts the arena between calls.
 
 #include <map>
 
@@ -31,7 +31,7 @@ class Fixture {
     uint64_t refs;
   };
 
-  /// One of a few strings of all block sizes, or any bytes.
+  /// Generates a string to intern: either raw fuzzer input, or one of a few fixed strings that cover all block sizes.
   static Bytes text(Input& input) {
     const uint32_t style = input.u8();
     if (style >= 128) return input.take(style - 128);

@@ -4,13 +4,13 @@ import type { Definition } from './definition.ts';
 import type { Run } from './run.ts';
 import type { AlarmContext } from './types.ts';
 
-/** What the methods of one host share. */
+/** The data that all actor method calls on one host share. */
 export interface MethodHost {
   readonly definition: Definition;
   wallMs(): number;
 }
 
-/** `this` in a method. A class, because an object literal with a getter is slow to create. */
+/** The `this` of an actor's method. It is a class because an object literal with a getter is slow to create. */
 export class MethodContext implements AlarmContext {
   readonly key: string;
   readonly #run: Run;
@@ -42,7 +42,7 @@ export class MethodContext implements AlarmContext {
       const found = typeof time === 'number' ? time : time === null ? 'null' : typeof time;
       throw invalidArgument(`setAlarm(): expected a finite number of ms since 1970, got ${found}`);
     }
-    // A store keeps a 64-bit integer. `|| 0` removes -0.
+    // Round up and clamp the time, because stores save it as a 64-bit integer. `|| 0` turns -0 into 0.
     const at = Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(time))) || 0;
     // An alarm in the past is due now, not earlier. It then queues behind the alarms that are already due, so an actor
     // that keeps setting past alarms starves no other.

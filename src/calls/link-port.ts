@@ -34,8 +34,8 @@ export type LinkCommand =
       readonly wantsReceipt: boolean;
     }
   /**
-   * Reports traffic to the engine's counters, for a link that the engine has handed over to another thread. `sent` and
-   * `received` are bytes, and `code` is the REJECT code if a record was rejected.
+   * Adds a link's traffic to the engine's counters. This is needed when the link runs on another thread than the
+   * engine. `sent` and `received` are bytes, and `code` is the REJECT code if a record was rejected.
    */
   | {
       readonly kind: 'count';

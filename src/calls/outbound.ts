@@ -35,12 +35,12 @@ export class Outbound extends Channel {
   verifiedMs = 0;
   readonly #lanes: readonly Lane[] = Object.values(SERVICE).map(() => ({ waiting: new Fifo(), cancelled: 0, open: 0 }));
   readonly #open = new Map<number, Request>();
-  /** The unconfirmed messages, grouped by the receipt that will confirm them. */
+  /** Sent messages that await a receipt (an acknowledgement). Each receipt confirms the oldest group. */
   readonly #unconfirmed = new Fifo<Request[]>();
   readonly #wake: () => void;
   readonly #now: () => number;
   #lastId = 0;
-  /** The state of the receipt that verify() waits for. */
+  /** The progress of verify(): its empty record is yet to be sent ('due'), or awaits acknowledgement ('requested'). */
   #proof: 'due' | 'requested' | undefined;
 
   constructor(id: number, member: string, isForRequests: boolean, now: () => number, wake: (channel: Channel) => void) {
@@ -164,13 +164,14 @@ export class Outbound extends Channel {
     const { service, body, tail } = request;
     if (service === SERVICE.probes) {
       messages.push(lane.waiting.shift() as Request);
-      // A probe only waits for a receipt, so it needs neither a frame nor an id. Clear onCancel, because the probe has
-      // left the queue and a cancellation has nothing more to free.
+      // A probe only needs the other side's acknowledgement, so it gets neither a frame nor an id. Clear onCancel,
+      // because the probe has left the queue and a cancellation has nothing more to free.
       request.onCancel = undefined;
       return true;
     }
     const isMessage = service === SERVICE.messages;
-    // A receipt confirms whole messages, so a message starts only when all of it fits into the window.
+    // Start a one-way message only if all of it fits into the flow-control window. The receipt (acknowledgement) for
+    // this write marks the message as delivered, so no part of it may be left for a later write.
     const freeBytes =
       this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length + (tail?.length ?? 0) : 0);
     if (freeBytes < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;

@@ -195,7 +195,7 @@ try {
   else await program.parseAsync(withDoubleDashes(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
   const { name, code, exitCode, message } = error as Error & { code?: string; exitCode?: number };
-  // An error that has no exit code and is no HearsayError is a bug of ours. Rethrow it, so that its stack is printed.
+  // Any error other than a HearsayError or one with an exit code is our own bug. Rethrow it to print its stack.
   if (exitCode === undefined && name !== 'HearsayError') throw error;
   complain(message);
   process.exit(exitCode ?? (code === 'ERR_CONFIG_INVALID' ? EXIT_USAGE : EXIT_FAILED));

@@ -7,7 +7,7 @@ import { encodePartial, parsePartial } from './overlay/message.ts';
 import type { Payload } from './overlay/plumtree.ts';
 
 /**
- * What leaves say to each other in the layer `leaves`. The numbers are above those of core members.
+ * The types of leaf-to-leaf messages in the layer `leaves`. Lower numbers are used by core members.
  *
  *   partial  a message of HyParView or Plumtree (docs/internals/wire.md §19)
  *   cores    core members that can be reached: (length u8 | IP | port u16) x n
@@ -122,7 +122,7 @@ export class Neighbours {
     return true;
   }
 
-  /** False when other leaves send us lists of core members too often. */
+  /** Rate-limits the lists of core members that other leaves send us. Returns false when a list must be ignored. */
   takesAdvice(nowMs: number): boolean {
     return this.#advice.spend(nowMs);
   }

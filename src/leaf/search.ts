@@ -8,8 +8,7 @@ const ROUND_MS = 300;
 /** Core members that are asked in one round, at most. */
 const ROUND_MAX = 8;
 /**
- * A core member that has not answered for this long counts as silent, ms. The leaf starts to ask other core members
- * earlier, while it still waits for this one.
+ * The timeout for a core member's answer, ms. The leaf does not wait this long before it also asks other core members.
  */
 const TRIAL_MS = 5000;
 /** How many times a core member is asked, in case of packet loss, and the minimum pause between attempts, ms. */
@@ -38,7 +37,7 @@ export interface SearchPort {
   readonly name: string;
   readonly bootId: number;
   readonly timeout: RetransmitTimeout;
-  /** For how long broadcasts may have been missed, ms. */
+  /** How long this leaf may have been out of contact, and so missing broadcasts, ms. */
   awayMs(): number;
   random(): number;
   send(to: Address, body: Uint8Array): void;
@@ -52,13 +51,16 @@ export class Search {
   /** The core members in our order of preference, which is derived from our name. */
   #places: readonly Address[] = [];
   readonly #trials = new Map<string, Trial>();
-  /** The core members that have not answered, each with the time until which it is skipped or asked last. */
+  /**
+   * Core members that did not answer, by address, each with an expiry time. Until then the member is skipped, or asked
+   * last if the leaf has no core member at all.
+   */
   readonly #silent = new Map<string, number>();
-  /** Who is still to be asked, best first. */
+  /** The core members that are still to be asked, in order of preference. */
   #left: Address[] = [];
   #round = 0;
   #failures = 0;
-  /** When tick() is due, while core members are wanted. */
+  /** When tick() is due. It applies only while the leaf needs more core members. */
   dueMs = 0;
 
   constructor(port: SearchPort, seeds: readonly Address[]) {
@@ -71,7 +73,7 @@ export class Search {
     this.#places = places;
   }
 
-  /** True when this is one of the first `count` core members that our name prefers. */
+  /** True when `address` is among the first `count` core members in this leaf's order of preference. */
   prefers(address: Address, count: number): boolean {
     return this.#places.slice(0, count).some((place) => sameEndpoint(place, address));
   }
@@ -150,8 +152,8 @@ export class Search {
   }
 
   /**
-   * Asks the first `wanted` core members that have sent a cookie to accept us. A member that was already asked is asked
-   * again, because packets may be lost.
+   * Sends an attach request to the first `wanted` core members that have answered our hello with a cookie. Each call
+   * repeats the request, because packets may be lost.
    */
   #choose(wanted: number): void {
     let left = wanted;

@@ -59,8 +59,8 @@ export interface Progress {
 }
 
 /**
- * Bytes per row of a table, measured with 10,000 nodes: the row, its entries in the indexes, and its share of
- * the rest.
+ * Memory per row of a member table, measured with 10,000 nodes. It includes the row's index entries and its share of
+ * the table's overhead.
  */
 const BYTES_PER_ROW = 52;
 const ZONE_BYTES_PER_ROW = 7;
@@ -78,13 +78,13 @@ const DARWIN_SHARE = 0.75;
 /** The number of rounds in which the rehearsal (see #rehearse()) kills extra nodes, called spares. */
 const REHEARSAL_KILLS = 3;
 /**
- * Each round kills one spare per this many regular nodes, rounded down. So a smaller cluster gets no spares. That is
- * intended: confirming a death takes a majority of the cluster, and dead spares would make it harder to reach.
+ * Each rehearsal round kills one spare node per this many regular nodes, rounded down. A cluster below this size
+ * deliberately gets no spares: confirming a death takes a majority, and dead spares would make that harder to reach.
  */
 const NODES_PER_SPARE = 150;
 const REHEARSAL_SETTLES = 2;
 const REHEARSAL_MS_MAX = 30_000;
-/** Longest wait for late timers after the rehearsal, ms. */
+/** The longest wait for overloaded threads to catch up, so that their timers fire on time again, ms. */
 const BACKLOG_MS_MAX = 60_000;
 
 function bytesPerRow(hasZones: boolean): number {
@@ -137,7 +137,7 @@ class LoadFleet implements Stage {
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
-  /** The number of spare nodes that each kill of the rehearsal stops. They have the highest indexes. */
+  /** The number of spare nodes killed in each warm-up round (see #rehearse()). Spares have the highest indexes. */
   readonly #spares: number;
   #joinMs: number | undefined;
   #refutedMs: number | undefined;
@@ -265,7 +265,7 @@ class LoadFleet implements Stage {
     );
   }
 
-  /** Returns false when the time is over first. */
+  /** Waits until every node counts exactly as many members as are live. Returns false if `limitMs` passes first. */
   async untilViews(limitMs: number): Promise<boolean> {
     const { live } = this.#killedNodes;
     return this.#until(limitMs, (samples) =>
@@ -281,8 +281,8 @@ class LoadFleet implements Stage {
       await this.joinAll(JOIN_MS);
     } else {
       this.#phase = 'preloading members';
-      // Report progress now, so that the user sees this phase, which may be long. Then drop that sample, because the
-      // trace begins after the preload.
+      // Take a sample now only to show the user this phase, which may be long. Then remove it from `#trace`, which
+      // should begin after the members are preloaded.
       await this.#observe();
       this.#trace.length = 0;
       const fromMs = performance.now();

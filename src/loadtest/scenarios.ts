@@ -40,7 +40,7 @@ export interface Scenario {
 }
 
 const REHEARSAL_BROADCASTS = 3;
-/** How long a scenario waits for the dead declarations of a kill. */
+/** After killing nodes, how long a scenario waits for the others to declare them dead, ms. */
 export const DECLARATIONS_MS = 60_000;
 const VIEWS_MS = 120_000;
 export const JOIN_MS = 600_000;
@@ -81,7 +81,7 @@ function faulty(name: string, what: string, ratio: number, oneWay: boolean, peri
       const nodes = stage.pick(Math.max(1, Math.round(stage.nodes / 100)));
       stage.fault({ kind: 'some', nodes, ratio, oneWay, periodMs });
       await stage.wait(durationMs);
-      // Expect no declarations for this kill, because many nodes have already declared these nodes dead.
+      // Pass false so that no dead declarations are expected: the fault has already made many nodes declare them dead.
       stage.kill(nodes, false);
       stage.fault(undefined);
       await stage.untilViews(VIEWS_MS);
@@ -119,7 +119,7 @@ export const SCENARIOS: readonly Scenario[] = [
     run: async (stage, durationMs) => {
       const nodes = stage.pick(Math.min(stage.nodes - 1, Math.max(1, Math.floor(durationMs / 1000))));
       for (const index of nodes) {
-        // Expect no declarations for this kill, because the node restarts before all others can know of it.
+        // Pass false so that no dead declarations are expected: the node restarts before all others notice its death.
         stage.kill([index], false);
         await stage.wait(500);
         stage.restart([index]);

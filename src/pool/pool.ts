@@ -33,9 +33,9 @@ export interface PoolStats {
 }
 
 /**
- * Runs jobs that are too long for one turn on another thread. All clusters of a thread share one pool. Its
- * thread starts with the first job, ends after half a minute without one, and does not keep the process
- * alive. When it fails, the jobs run on the calling thread, which is slower.
+ * Runs jobs on a worker thread when they would block the event loop for too long. All clusters of a thread share one
+ * pool. The worker starts with the first job, exits after 30 s without a job, and does not keep the process alive. If
+ * the worker fails, the jobs run on the calling thread, which is slower.
  */
 export class JobPool {
   readonly stats: PoolStats = { done: 0, inline: 0 };
@@ -102,15 +102,15 @@ function partsOf({ job }: PoolInput): readonly Uint8Array[] {
   return job.kind === 'pack' ? [job.message] : (job.envelope?.parts ?? [job.data]);
 }
 
-/** The memory of a large job, to be transferred instead of copied. */
+/** Returns the buffers to transfer to the pool's thread. Empty for a small job, whose data is copied instead. */
 function largeBuffers(input: PoolInput): ArrayBuffer[] {
   const buffers = partsOf(input).flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []));
   return buffers.reduce((sum, { byteLength }) => sum + byteLength, 0) > COPY_BYTES_MAX ? buffers : [];
 }
 
 async function openThreads(workerFile: string): Promise<Threads> {
-  // Check the permission first: if a thread cannot start, piscina keeps its job, and rejects it with an unhandled error
-  // when the pool ends.
+  // Check Node's permission model before creating the pool. If a thread cannot start, piscina leaves the job pending,
+  // and rejects it with an unhandled error when the pool is closed.
   if (process.permission?.has('worker') === false) throw new Error('worker threads are not permitted');
   const options = { name: 'work', minThreads: 0, maxThreads: THREADS, idleTimeout: IDLE_MS };
   const pool = openPiscina(workerFile, {

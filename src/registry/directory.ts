@@ -22,7 +22,7 @@ export interface RegistryMember {
 /** Reads the name of a zone from the metadata of a member. */
 export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
-/** The registry's data for one member name. It exists while the member is known or the map has records of that name. */
+/** The registry's data for one member. It is kept while the member is known or still has records in the map. */
 interface Owner {
   readonly name: string;
   /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
@@ -51,7 +51,7 @@ interface Service {
   readonly instances: InstanceList;
   /** Entries that have changed since `instances` was last read. */
   readonly changed: Set<Entry>;
-  /** Results of instances(), by tag. Every change empties it. */
+  /** Cached results of list(), by tag. Any change to the service clears this cache. */
   readonly lists: Map<string | undefined, readonly Instance[]>;
 }
 
@@ -120,8 +120,8 @@ export class Directory {
   }
 
   /**
-   * Returns a member that serves the instance's address. That is the instance's own member, as long as its instances
-   * are listed. Otherwise it is any other member that runs the same service at the same address.
+   * Returns the name of a member that offers this service at the instance's host and port. It prefers the instance's
+   * own member, and looks for another only if that member is gone.
    */
   memberAt({ name, member, host, port }: Instance<unknown>): string | undefined {
     if (this.hasMember(member)) return member;
@@ -255,9 +255,9 @@ export class Directory {
 
   #touch(entry: Entry): void {
     const { name, changed, lists } = entry.service;
-    // `changed` is emptied only when the service's instances are read. So drop an entry that was deleted (no `record`)
-    // before any read listed it (no `instance`). Otherwise records that come and go between reads would fill the
-    // memory.
+    // Queue the entry for the next read of the service's instances. An entry that was deleted (no `record`) before any
+    // read saw it (no `instance`) is removed from the queue instead. Only a read empties `changed`, so short-lived
+    // records would otherwise pile up there.
     if (entry.record || entry.instance) changed.add(entry);
     else changed.delete(entry);
     // clear() allocates, even when there is nothing to clear.

@@ -7,7 +7,10 @@ export const SERVICE_SUFFIX = '.service.hearsay';
 
 type Open = (name: string, tag: string | undefined, instances: () => readonly Instance[]) => Upstream<unknown>;
 
-/** The upstreams behind host names. As in DNS, the case of names and tags does not matter (RFC 4343). */
+/**
+ * Resolves host names such as `web.service.hearsay` to an Upstream, which balances calls over a service's instances. As
+ * in DNS, the case of names and tags does not matter (RFC 4343).
+ */
 export class HostNames {
   readonly #directory: Directory;
   readonly #open: Open;
@@ -37,7 +40,7 @@ export class HostNames {
     const hasTag = ({ tags }: Instance): boolean => tag === undefined || tags.some((one) => one.toLowerCase() === tag);
     let sources: (readonly Instance[])[] = [];
     let instances: readonly Instance[] = [];
-    // An upstream needs the same array until something changes.
+    // Cache the filtered list, because an Upstream expects the same array object until the instances change.
     return this.#open(name, tag, () => {
       const lists = directory.spellingsOf(name).map((spelling) => directory.list(spelling, undefined));
       if (lists.length !== sources.length || lists.some((list, i) => list !== sources[i]))

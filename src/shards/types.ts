@@ -74,7 +74,7 @@ export interface ShardConflict {
    * empty, which means that no call has affected both copies.
    */
   readonly hasCommonHistory: boolean;
-  /** Reports a part of `loser` that `merge` leaves out. It counts as lost state, and goes to `onLoss`. */
+  /** Call this in `merge` with any part of `loser` that you leave out. It counts as lost, and is passed to `onLoss`. */
   readonly discard: (state: Uint8Array) => void;
 }
 
@@ -108,27 +108,27 @@ export interface SingletonOptions<S = unknown> {
   readonly minUptimeMs?: number | undefined;
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only makes calls. */
   readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
-  /** Answers a call with at most 1 MiB. Calls run concurrently. */
+  /** Handles a call to a shard, and returns an answer of at most 1 MiB. Calls run concurrently. */
   readonly answer?: ((shard: S, call: ShardCall) => Awaitable<ShardAnswer>) | undefined;
   /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
   readonly lose?: ((shard: S) => Awaitable<Uint8Array | string | undefined | void>) | undefined;
   /**
-   * Combines the states of two copies that have both answered calls, after a partition or a pause. Without
-   * it, `loser` is discarded.
+   * Merges two copies of a shard that have both answered calls, which can happen after a partition or a pause. Without
+   * this callback, the state `loser` is discarded.
    */
   readonly merge?:
     | ((winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict) => Awaitable<Uint8Array | string>)
     | undefined;
-  /** Gets each state that this host discards. A drain waits up to 10 s for it. */
+  /** Called with each shard state that this host discards. A drain waits up to 10 s for the callback to finish. */
   readonly onLoss?: ((loss: ShardLoss) => unknown) | undefined;
 }
 
 /** Options of `cluster.singleton()`. */
 export interface FencedOptions<S = unknown> extends Omit<SingletonOptions<S>, 'gain'> {
   /**
-   * Opens the singleton. Without `answer` and `lose`, the singleton is a job, and `gain` is the function that runs it.
-   * A member without `gain` only makes calls.
+   * Opens the singleton. If neither `answer` nor `lose` is given, the singleton is a background job, and `gain` runs
+   * it. A member without `gain` only makes calls.
    */
   readonly gain?: ((gain: FencedGain) => Awaitable<S>) | undefined;
 }
@@ -153,7 +153,7 @@ export interface Drained {
  */
 export type ShardPhase = 'opening' | 'open' | 'closing' | 'packed' | 'offered' | 'doubt';
 
-/** A shard that is not open at its target. */
+/** A shard that is not yet open on the host that should own it (`target`). */
 export interface MovingShard {
   /** Number of the shard, from 0. */
   readonly id: number;
@@ -171,9 +171,9 @@ export interface ShardHostStatus {
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
   /** Why it takes no shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` or its store fails. */
   readonly standby?: 'warming' | 'failing';
-  /** Present while this host of actors cannot use its store: the store's error. */
+  /** For a host of actors: the store's error, present while the host cannot use the store. */
   readonly storeError?: string;
-  /** Present while an alarm of its actors waits for its retry, or is 10 s overdue. */
+  /** Present while an actor's alarm on this host has failed and awaits a retry, or is 10 s overdue. */
   readonly alarmProblem?: string;
   /** Ids of its open shards. */
   readonly open: readonly number[];
@@ -212,7 +212,7 @@ export interface ShardsStatus {
   readonly losses?: readonly HostLosses[];
 }
 
-/** Counters of one member for one name, since its start. */
+/** One member's counters for one named set of shards or one singleton, since its start. */
 export interface ShardCounters {
   /** Calls of ask() at this member. */
   calls: number;
@@ -222,11 +222,11 @@ export interface ShardCounters {
   answered: number;
   /** Shards that this host has created, or reopened after it found that no other host had taken them. */
   claimed: number;
-  /** Shards that it has taken from another host. */
+  /** Shards that this host has received from another host. */
   received: number;
-  /** Shards that it has given to another host. */
+  /** Shards that this host has handed over to another host. */
   handedOver: number;
-  /** Shards that it has closed without a handoff, including empty and abandoned ones. */
+  /** Shards that this host has closed without a handoff, including empty and abandoned ones. */
   dropped: number;
   /** States that this host has discarded. Each is reported in a HEARSAY_SHARD_LOST warning. */
   statesLost: number;
@@ -254,7 +254,7 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly latency: Latency;
   /** `callsFailed` by the code of the error. */
   readonly failedByCode: Readonly<Partial<Record<ErrorCode, number>>>;
-  /** Present while this host of actors cannot use its store: the store's error. */
+  /** For a host of actors: the store's error, present while the host cannot use the store. */
   readonly storeError?: string;
   /** For a host of actors with a store: durations of the store's operations, the failed ones included. */
   readonly storeLatency?: Latency;

@@ -25,7 +25,7 @@ export class Bus {
   /** By namespace. */
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #toAll = new Batcher((entries) => this.#broadcast(entries));
-  /** Responses, by member. */
+  /** Batches of outgoing responses, by the member that will receive them. */
   readonly #toOne = new Map<string, Batcher>();
   /** The sender and sequence number of each member's last broadcast. */
   readonly #last = new Map<string, Pick<Batch, 'sender' | 'sequence'>>();
@@ -44,8 +44,8 @@ export class Bus {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
     const greet = ({ name }: Member): void => {
-      // When a member returns, ask it for its server's id. If the member was only paused, its server does not know that
-      // we have forgotten it, and so would not announce itself until its next heartbeat.
+      // When a member rejoins, ask it for the id of its Socket.IO server. If the member was only paused, that server
+      // does not know that we have dropped it, and would not announce itself until its next heartbeat.
       if (this.#last.has(name)) void this.servers.discover([name]);
       announce();
     };

@@ -22,7 +22,7 @@ const MAP_NAME_BYTES_MAX = 255;
 
 /** A message to the replicator of another member. If `id` is not 0, the driver must report the result to sent(). */
 export interface StateMessage {
-  /** The receiver's name, or '' for a note to our own engine. */
+  /** The receiver's name, or '' for an internal message to this node's own gossip engine. */
   readonly to: string;
   readonly bytes: Uint8Array;
   readonly isReliable: boolean;
@@ -35,13 +35,13 @@ export interface StateMessage {
 export interface MapProblems {
   /** Called for each write that was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
-  /** Called while the maps use the other members' time, because this machine's clock is `errorMs` ahead. */
+  /** Called when this machine's clock is `errorMs` ahead of the other members', so the maps use their time instead. */
   readonly clockOutvoted?: (errorMs: number) => void;
-  /** Called when a member has maps, but its version cannot share them with ours. */
+  /** Called when a member uses maps, but runs a version of hearsay that cannot replicate them with us. */
   readonly cannotShare?: (node: string) => void;
   /**
-   * Called when a value is dropped outside a write call of the program, so that no error can be thrown. `what` names
-   * the value and the reason.
+   * Called when a value is dropped in the background, where there is no write call that could throw an error. `what`
+   * names the value and the reason.
    */
   readonly valueRefused?: (map: string, what: string) => void;
   /** Called when this node leaves, and no other member has taken the shared values of a map. */
@@ -67,7 +67,9 @@ export interface ReplicatorOptions extends MapProblems {
   readonly seed: number;
   /** Called when there is something to do: call poll() and work(). */
   readonly wake: () => void;
-  /** Called when a node that is not a peer has written a record, in a map that it opened at `openedMs`. */
+  /**
+   * Called when we see a record whose writer is not yet known as a peer. `openedMs` is when that node opened the map.
+   */
   readonly metWriter?: (node: string, openedMs: number) => void;
 }
 
@@ -76,7 +78,7 @@ interface OpenMap {
   readonly replica: Replica;
   /** The map's name with its length prefix. */
   readonly prefix: Uint8Array;
-  /** The checksum that we last gave to our engine. */
+  /** The map's checksum as last reported to the gossip engine, which sends it with its heartbeats. */
   checksum?: number;
 }
 
@@ -88,13 +90,13 @@ export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #maps = new Map<string, OpenMap>();
   readonly #outgoing: StateMessage[] = [];
-  /** The messages whose result sent() has yet to report, by message id, each with the replica that waits for it. */
+  /** Outgoing messages that await a call of sent(), by message id. Each entry names the replica to notify. */
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
-  /** The directory of maps, which is opened together with the first map. */
+  /** The internal map that records which member has which maps. It is opened together with the first map. */
   #directory: MapDirectory | undefined;
   #lastId = 0;
-  /** True once a peer compares checksums on the ring. */
+  /** True once any peer exchanges map checksums with us in ring heartbeats (`Peer.isRepaired`). */
   #hasRing = false;
   readonly #peers = new Map<string, Peer>();
   /** Counts of the messages about maps that are not open here, and of unreadable messages. */
@@ -129,7 +131,7 @@ export class Replicator {
     return this.#maps.has(name);
   }
 
-  /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
+  /** Opens a map. If it is already open, returns it and ignores `options`. Throws ERR_ARGUMENT_INVALID. */
   open(name: string, options: MapOptions = {}): ReplicatedMap {
     if (name === DIRECTORY)
       throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
@@ -144,7 +146,8 @@ export class Replicator {
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
     const seed = (this.#options.seed ^ hash(name)) >>> 0;
-    // Give the directory the map's PRNG seed. Both then send their first records at the same moment, in one packet.
+    // Open the internal directory map with the same PRNG seed as this map. Both maps then send their first records at
+    // the same moment, in one packet.
     this.#directory ??= this.#openDirectory(seed);
     const directory = this.#directory;
     const id = mapIdAt(prefixOf(name), 0);
@@ -238,7 +241,7 @@ export class Replicator {
     return map;
   }
 
-  /** The other members that have announced maps, and those that are gone. */
+  /** The peers, by name: other live members that use maps, and members that have failed or left. */
   get peers(): ReadonlyMap<string, Peer> {
     return this.#peers;
   }
@@ -280,9 +283,9 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
-    // Drop the message while our clock is in doubt; a later exchange brings its records again. If we applied it now, an
-    // incoming record could lose against one of ours that has a wrong timestamp. We would then count the incoming
-    // record as seen, and nobody would send it to us again.
+    // Drop the message while our clock may be wrong and is being checked against other members. A later exchange brings
+    // its records again. If we applied it now, an incoming record could lose against one of ours that has a wrong
+    // timestamp. We would then count the incoming record as seen, and nobody would send it to us again.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {
@@ -322,7 +325,7 @@ export class Replicator {
     for (const { replica } of this.#maps.values()) replica.tick(nowMs);
   }
 
-  /** Does a piece of work, at most some ms, and reports the changes so far. Returns false when there is none. */
+  /** Does a few ms of pending work, and delivers the resulting change events. Returns true if more work remains. */
   work(nowMs: number): boolean {
     let hasMore = false;
     for (const open of this.#maps.values()) {
@@ -396,8 +399,8 @@ function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Arr
 }
 
 /**
- * Converts the body of a NOTE.records (map name, then rumors) into an ordinary message about a map, by inserting the
- * kind byte RECORDS after the name.
+ * Converts the body of a NOTE.records message to the ordinary format of map messages, by inserting the kind byte
+ * RECORDS between the map's name and the records.
  */
 function asBody(note: Uint8Array): Uint8Array {
   const end = 1 + (note[0] ?? 0);

@@ -51,7 +51,10 @@ export interface LabelPolicy {
   readonly skipInboundLabelCheck: boolean;
 }
 
-/** Checks a header of `headerBytes` (from labelHeaderBytes). Returns the offset after it, or -REJECT. */
+/**
+ * Checks a message's label against the policy. `headerBytes` is the result of labelHeaderBytes(). Returns the offset
+ * after the label header, or -REJECT.
+ */
 export function checkLabel(bytes: Uint8Array, headerBytes: number, policy: LabelPolicy): number {
   if (headerBytes < 0) return headerBytes;
   const { label } = policy;

@@ -51,7 +51,7 @@ export class BodyScan {
   readonly #skipStructs: typeof skipStructs;
   #stage: number;
   #pos: number;
-  /** Where the value that is being skipped starts, and how many of its parts are missing. */
+  /** The offset of the msgpack value that is being skipped. `#pending` counts the (nested) values still to be read. */
   #valueAt: number;
   #pending = 1;
   #nodesAt = 0;
@@ -59,7 +59,7 @@ export class BodyScan {
   #rawLength = 0;
   #valueLimit: number;
 
-  /** `at` is the offset after the type byte. `skip` can be the codec kernel's skipStructs(). */
+  /** `at` is the offset after the type byte. Pass `skip` to use the codec kernel's skipStructs() instead of ours. */
   constructor(type: number, at: number, limits: StreamLimits, skip = skipStructs) {
     this.#skipStructs = skip;
     this.#limits = limits;
@@ -76,7 +76,7 @@ export class BodyScan {
     this.#valueLimit = type === MESSAGE.compress ? limits.compressedBytes : limits.valueBytes;
   }
 
-  /** The message cannot end after this offset. */
+  /** An upper bound for the offset at which the message ends, given the size limits and the bytes read so far. */
   get endMax(): number {
     const { statesBytes, valueBytes } = this.#limits;
     if (this.#stage === STAGE.raw) return this.#pos + this.#rawLength;
@@ -84,7 +84,10 @@ export class BodyScan {
     return this.#valueAt + this.#valueLimit;
   }
 
-  /** The offset after the message; 0 when bytes[0, end) do not contain all of it yet; or -REJECT. */
+  /**
+   * Continues the scan over bytes[0, end). Returns the offset after the message, 0 if more bytes are needed, or
+   * -REJECT.
+   */
   advance(bytes: Uint8Array, end: number): number {
     for (;;) {
       if (this.#stage === STAGE.raw) {
@@ -176,17 +179,19 @@ export class BodyScan {
 /** The parts of a push/pull, as offsets into the message. */
 export interface PushPullHead {
   /**
-   * The number of members that this list omits because they are joining in a burst of many joins (protocol §24.5). They
-   * follow in a separate list.
+   * During a burst of joins, the number of joining members that are left out of this message's node list. They are sent
+   * later in a separate list (protocol §24.5).
    */
   readonly batch: number;
   readonly join: boolean;
   readonly nodes: number;
   /** Where the first node state starts. */
   readonly nodesOffset: number;
-  /** The length of the user state, bytes. 0 means that there is none, and then no delegate is called for it (§7.6). */
+  /**
+   * The length of the user state, bytes. With 0 there is none, and the delegate that merges it is not called (§7.6).
+   */
   readonly userStateLength: number;
-  /** The user state reaches to the end of the message. */
+  /** Where the user state starts. It extends to the end of the message. */
   readonly userStateOffset: number;
 }
 

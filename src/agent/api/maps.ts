@@ -23,7 +23,7 @@ const COMPARE_MS = 10_000;
 /** Number of random members that are asked for the names of their maps. */
 const ASKED = 32;
 
-/** What is known of a map beside its contents. */
+/** What the agent tracks about a map: its last change, and its last comparison with other members' replicas. */
 interface Watched {
   lastChangeAt: number;
   comparedAt: number;
@@ -31,7 +31,7 @@ interface Watched {
   same: number;
 }
 
-/** The replicated maps that this member has open. */
+/** The HTTP routes for the replicated maps that this member has open. */
 export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Route[] {
   const watched = new WeakMap<ClusterMap, Watched>();
   const watch = (map: ClusterMap): Watched => {

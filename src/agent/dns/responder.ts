@@ -16,13 +16,13 @@ export interface ResponderOptions {
   readonly domains: readonly string[];
   /** The TTL of answers, including negative ones, s. */
   readonly ttl: number;
-  /** IP of this server, for those who ask for it. */
+  /** This DNS server's own IP, which is the answer to queries for the server's name. */
   readonly server: string;
 }
 
-/** How answers name the address of an instance. */
+/** The host name that DNS answers use for an instance, and the IP behind that name. */
 interface Target {
-  /** `web-1.node.hearsay`, or a host elsewhere. */
+  /** A name in our domain, such as `web-1.node.hearsay`, or an external host name. */
   readonly name: string;
   readonly encoded: Uint8Array;
   /** The IP; undefined for an external host of which only the name is known. */
@@ -35,8 +35,8 @@ const ALIASES_MAX = 8;
 /** The refresh, retry and expire times of the SOA record, s. No secondary server uses them. */
 const COPY_TIMES = [3600, 600, 86_400] as const;
 /**
- * Matches a valid host name, because some programs refuse an answer with other names. The length leaves room for the
- * domain within DNS's 253 characters.
+ * Matches a valid host name. Some programs refuse an answer that contains an invalid one. The limit of 230 characters
+ * leaves room for the domain within DNS's 253.
  */
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
 

@@ -23,7 +23,7 @@ export class Caller {
     return this.#gone.signal;
   }
 
-  /** For the server: the client has gone. */
+  /** Called by the server when the client has disconnected. */
   leave(): void {
     if (this.#hasGone) return;
     this.#hasGone = true;

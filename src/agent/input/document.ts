@@ -46,8 +46,8 @@ class DocumentReader {
   }
 
   /**
-   * Parses the text as JSON or HCL. The content decides which, not the file name, because standard input has no name,
-   * and `.hcl` files may hold JSON.
+   * Parses the text as JSON or HCL. A `.json` or `.jsonc` file is JSON. Otherwise the content decides, because standard
+   * input has no name, and `.hcl` files may hold JSON.
    */
   parse(): Syntax {
     const { name, text, isDamaged } = this.#input;
@@ -56,7 +56,7 @@ class DocumentReader {
       throw mistake(this.#input, 1, 'this looks like YAML; only JSON and HCL are read');
     try {
       const root = /\.jsonc?$/i.test(name) || /^([[{]|"[^"]*"\s*(:|$))/.test(first) ? parseJson(text) : parseHcl(text);
-      // Only warn here: valueOf() refuses invalid bytes inside a value, and inside a comment they do no harm.
+      // Invalid UTF-8 only gets a warning here. It is harmless in a comment, and valueOf() rejects it in a value.
       if (isDamaged) this.#warn(`${name}:${this.lineOf({ offset: text.indexOf('\ufffd') })}: ${NOT_UTF8}`);
       return root;
     } catch (error) {

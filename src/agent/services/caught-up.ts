@@ -5,7 +5,7 @@ import type { ClusterMap } from '../../index.ts';
  * several members. In later rounds, a complete exchange with any one member is enough too.
  */
 const ALL_MS = 2000;
-/** Once ALL_MS has passed, each round starts an exchange with this many members at once. */
+/** The number of members with which caughtUp() starts an exchange in each round after the first. */
 const ASKED_MAX = 3;
 
 /**

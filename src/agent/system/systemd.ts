@@ -8,7 +8,7 @@ import type { AgentContext } from '../context.ts';
  */
 const STATUS_MS = 10_000;
 
-/** `notify` of the native module: 0, or a negative errno. */
+/** The type of the native addon's `notify` function, which returns 0 or a negative errno. */
 type Send = (path: Uint8Array, message: Uint8Array) => number;
 
 /**

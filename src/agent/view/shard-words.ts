@@ -33,7 +33,7 @@ const HOST_STATES = {
 
 const HANDOFF_PHASES = ['closing', 'packed', 'offered'];
 const WAITING: Readonly<Record<string, string>> = { packed: 'not open' };
-/** Maximum number of groups of moving shards that are named for one host. */
+/** Maximum number of items, such as `12 to web-2`, that movesOf() lists for one host. */
 const MOVES_SHOWN = 3;
 
 export function shardCount(count: number): string {

@@ -10,11 +10,9 @@ const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];
 const RUMOR_MS = 2000;
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 250;
-/**
- * After this many times the expected spreading time, a member that still lacks an update is assumed never to get it.
- */
+/** Stop waiting for members to receive an update after this multiple of the expected spreading time. */
 const TIMEOUT_FACTOR = 3;
-/** Points of the expected curve. */
+/** The number of points that expectedCurve() computes. */
 const POINTS = 40;
 /** Euler's constant: 1 + 1/2 + ... + 1/n is about ln n + this. */
 const EULER = 0.5772;

@@ -15,7 +15,7 @@ export interface ClusterStats {
   readonly packets: 'dgram' | 'batched' | 'custom';
   /** Time since the node started, ms. */
   readonly uptimeMs: number;
-  /** Rows of the member table by status, with this node. */
+  /** The number of members with each status, including this node. */
   readonly members: { readonly alive: number; readonly suspect: number; readonly dead: number; readonly left: number };
   /**
    * Computed from the names of all living members. Nodes that see the same members have the same checksum.
@@ -81,7 +81,7 @@ export function statsOfEngine(
   };
 }
 
-/** Adds the counters that are kept on the application's thread. A counter that does not exist there stays absent. */
+/** Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones. */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
   own: { readonly [Key in 'links' | 'shards' | 'maps' | 'fetchLatency']: ClusterStats[Key] },

@@ -15,8 +15,8 @@ export function outsideRequests<T>(step: () => T): T {
 }
 
 /**
- * The machine's clock. Its callbacks run in no request's context. `unref`: its timers do not keep the process alive.
- * Pass `hasRequests: false` on a thread that runs no application code, to save the switch of async context.
+ * The real clock. Its callbacks run outside the caller's async context (see outsideRequests()). A thread without
+ * application code can skip that switch with `hasRequests: false`. With `unref`, timers do not keep the process alive.
  */
 export function systemClock(unref: boolean, hasRequests = true): Clock {
   const outside = hasRequests ? outsideRequests : <T>(step: () => T): T => step();

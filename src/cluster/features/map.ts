@@ -49,8 +49,8 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Maximum number of changes that wait for a slow consumer. Above this the oldest are dropped and counted in `dropped`,
-   * with a warning. A loop whose body does not wait gets every change. Default 1,024.
+   * Maximum number of changes that are buffered for a slow consumer. Beyond that, the oldest are dropped with a
+   * warning, and counted in `dropped`. A `for await` loop whose body awaits nothing gets every change. Default 1,024.
    */
   readonly capacity?: number | undefined;
 }

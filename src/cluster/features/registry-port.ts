@@ -77,7 +77,7 @@ export function openRegistry(
 
 /** Notifies a new registry of the zones that are already lost. */
 async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
-  // A cluster that has stopped meanwhile does not answer.
+  // The call rejects if the cluster has stopped meanwhile. There is then nothing to report.
   const lines = await callLayer(cluster, 'zones', 'lines').catch(() => []);
   for (const { zone, isReachable } of lines) if (!isReachable) registry.onZoneChange(zone, true);
 }

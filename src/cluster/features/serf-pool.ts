@@ -37,13 +37,13 @@ export class SerfPool {
   readonly #intents = new Map<string, Intent>();
   /** Serf's Lamport clock for members: later than every intent that we know. */
   #time = 1;
-  /** The time of our last join intent; 0 before the first. */
+  /** The Lamport time of our last join intent; 0 before the first. */
   #joinTime = 0;
   #isLeaving = false;
   #isStopped = false;
-  /** True once the state of a Serf agent has listed this node. */
+  /** True once this node has appeared in the member list that a Serf agent sent in a push/pull. */
   #isListed = false;
-  /** The number of states that Serf agents have sent. */
+  /** The number of complete member lists that Serf agents have sent us in push/pulls. */
   #states = 0;
   #asking: Promise<boolean> | undefined;
   #reactions = 0;
@@ -195,7 +195,7 @@ export class SerfPool {
     return this.#reactions++ < REACTIONS_MAX;
   }
 
-  /** Sends an intent directly to agents, because gossip would mostly reach members that run hearsay. */
+  /** Sends a join or leave intent directly to `count` random Serf agents. Gossip would mostly reach hearsay members. */
   #send(message: Uint8Array, count: number): void {
     const { engine, turn } = this.#port;
     turn((nowMs) => {
@@ -214,7 +214,7 @@ export class SerfPool {
     return chosen;
   }
 
-  /** Defers a step, because the engine cannot be called while it merges a state or reports events. */
+  /** Runs `step` in a later turn. The engine is not reentrant, so we cannot call it from its own callbacks. */
   #later(step: () => unknown): void {
     this.#port.clock.soon(() => void (this.#isStopped || step()));
   }

@@ -22,16 +22,13 @@ export interface ZoneInfo {
    * The latest round trip to this zone, ms. It is measured by the relays, which are the three oldest members of a zone.
    */
   readonly roundTripMs: number | undefined;
-  /**
-   * 0 while our zone and this one have the same list of members. Otherwise the time since the lists were last equal,
-   * ms.
-   */
+  /** How long the member lists of our zone and this zone have differed, ms. 0 while they are equal. */
   readonly lagMs: number | undefined;
   /** The traffic between our zone's relays and that zone. */
   readonly traffic: ZoneLinkTraffic | undefined;
 }
 
-/** The traffic with another zone, bytes. It counts all packets, but only those streams that were opened on our side. */
+/** The traffic with another zone, bytes. It includes all UDP packets, but only the TCP streams that our zone opened. */
 export interface ZoneLinkTraffic {
   /** To that zone. */
   readonly sent: number;
@@ -103,9 +100,8 @@ export function oldestOf(all: readonly Member[], options: OldestOptions): Member
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
   const { living, oldest } = censusOf(all);
-  // Build the cache key. A tag value that is not a string is reduced to a boolean, because it has only two possible
-  // effects. The value undefined selects members without the tag, and becomes true. A value of any other type matches
-  // no member, and becomes false.
+  // Build the cache key. A filter value that is not a string is reduced to its effect: true for undefined, which
+  // selects members without the tag, and false for anything else, which matches no member.
   const wanted = wantedTags(tag).map(([name, value]) => [
     name,
     typeof value === 'string' ? value : value === undefined,
@@ -129,7 +125,10 @@ function startedMs(member: Member): number {
   return member.startedAt ?? 1000 * (placeOf(member)?.startedS ?? Number.MAX_SAFE_INTEGER);
 }
 
-/** The bytes of new metadata. Throws ERR_ARGUMENT_INVALID when they would replace the zone of this node. */
+/**
+ * Validates new metadata, and returns its bytes. Throws ERR_ARGUMENT_INVALID if this node has a zone, because the zone
+ * is stored in the metadata and would be overwritten.
+ */
 export function metaArgument(meta: unknown, self: Member): Uint8Array {
   if (zoneOf(self.meta) === undefined) return new Uint8Array(dataArgument('meta', meta));
   throw new HearsayError('ERR_ARGUMENT_INVALID', 'meta: this node has a zone, which is a tag; use setTags()');

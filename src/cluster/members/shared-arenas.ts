@@ -1,7 +1,7 @@
 import type { Arena, EngineKernels } from '../../kernels/contract.ts';
 import { HEADER } from '../../kernels/layout.ts';
 
-/** The arenas that a reader needs. The engine's thread replaces them when one has grown. */
+/** The memory arenas needed to read the member table. The engine's thread replaces them when one has grown. */
 export interface SharedArenas {
   readonly table: Arena;
   readonly names: Arena;
@@ -9,7 +9,7 @@ export interface SharedArenas {
   /** Offsets of the sections in the arena of the table. */
   readonly rowsOffset: number;
   readonly orderOffset: number;
-  /** The table's HEADER.arenaEpoch when this object was made. Once the table shows another, these arenas are stale. */
+  /** The table's HEADER.arenaEpoch when this object was made. If the epoch has changed, these arenas are stale. */
   readonly home: number;
 }
 

@@ -34,9 +34,7 @@ const REPEAT_MAX_MS = 3_600_000;
  * each other within this time.
  */
 const QUIET_MS = 1500;
-/**
- * The first node of a cluster waits for others this many rejoin intervals before it reports that it is alone.
- */
+/** A node whose only seed is itself warns that it is alone after this many rejoin intervals. */
 const QUIET_INTERVALS = 1.5;
 
 /** Packets and streams that are rejected for these reasons come from nodes with other settings. */
@@ -84,7 +82,7 @@ export class OperatorWarnings {
     this.#settings = settings;
   }
 
-  /** Called when start() is about to resolve. */
+  /** Emits the warnings that were held back during startup. Called when start() is about to resolve. */
   begin(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
@@ -92,8 +90,8 @@ export class OperatorWarnings {
   }
 
   /**
-   * Checks an event of the engine. Returns false when the program need not get it, because it repeats a
-   * conflict.
+   * Inspects an engine event, and warns about it if necessary. Returns false when the event should not be passed to the
+   * program, for example because it repeats a name conflict.
    */
   shouldReport(event: GossipEvent): boolean {
     if (event.type === 'layerStopped') return this.#noteLayer(event.layer, event.reason);
@@ -146,8 +144,8 @@ export class OperatorWarnings {
   }
 
   /**
-   * Returns false when a conflict about this name was reported recently, or when too many conflicts about other names
-   * were reported recently.
+   * Whether a conflict about this name may be reported now. False when it was already reported within
+   * CONFLICT_QUIET_MS, or when CONFLICTS_MAX other names were.
    */
   wouldReport(name: string): boolean {
     const nowMs = performance.now();
@@ -200,7 +198,7 @@ export class OperatorWarnings {
     this.#warn('HEARSAY_FAR_MEMBER', { member: name, roundTripMs }, message);
   }
 
-  /** Returns the error of a stream that could not be opened, and warns if this process is the cause. */
+  /** Warns if a stream could not be opened because file descriptors have run out. Returns the error to report. */
   noteStreamError(error: Error): Error {
     const text = `${error.message} ${(error.cause as Error | undefined)?.message}`;
     if (lacksDescriptors(text)) this.noteFault(new Error(NO_DESCRIPTORS));
@@ -298,8 +296,8 @@ export class OperatorWarnings {
   }
 
   /**
-   * Without keys, only network isolation protects a cluster. A single machine needs no warning, so warn when the first
-   * node of another machine joins.
+   * Warns that the cluster has no encryption keys, so that only network isolation protects it. The warning is given
+   * when the first node on another machine joins, because a cluster on one machine does not need it.
    */
   #checkNetwork(member: Address): void {
     if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || isOwnIp(member.ip)) return;

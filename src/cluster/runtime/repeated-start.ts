@@ -14,8 +14,8 @@ const LAST_START = Symbol.for('hearsay.lastStart');
 const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly cluster: WeakRef<Started> } };
 
 /**
- * Warns when the member that this process started last is still running and has the same seeds and label as the new
- * one. This typically happens after a hot reload. There is no warning with a `name` or a `bind`, because a repeated
+ * Warns about an accidental second start, as happens after a hot reload: the previous member of this process is still
+ * running, with the same seeds and label. There is no warning if the option `name` or `bind` is set, because a second
  * start then either fails by itself or is intended.
  */
 export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {

@@ -8,7 +8,7 @@ export interface ScriptOptions {
   readonly input?: string | Uint8Array;
   /** After this time, the script and all processes that it has started are killed, ms. */
   readonly timeoutMs: number;
-  /** Bytes that are kept of each output: the last ones. */
+  /** How many bytes at the end of stdout, and of stderr, are kept. */
   readonly outputBytes?: number;
   /** Kills the script. */
   readonly signal?: AbortSignal;
@@ -48,7 +48,7 @@ function run(
     child.once('error', reject);
     const stdout = tail(child.stdout, outputBytes);
     const stderr = tail(child.stderr, outputBytes);
-    // A script need not read its input.
+    // Ignore write errors (EPIPE), because a script may exit without reading its input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(input);
 

@@ -20,7 +20,7 @@ import { murmur3 } from './interner.ts';
 import { JsMemberTable } from './member-table.ts';
 import { sameBytes } from './profile-draft.ts';
 
-/** The length of a profile's first bytes, which hold the layers and the versions. */
+/** The length of the "abilities" at the start of a member's profile: its supported layers and protocol versions. */
 const ABILITY_BYTES = PROFILE.port;
 /**
  * The maximum number of buckets that a dictionary lookup probes. A string that is not found within them is written out
@@ -55,7 +55,7 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
   u32!: Uint32Array;
   #reader!: DeltaReader;
   readonly #hash = new Hash64();
-  /** Ends of the columns, relative to their starts. */
+  /** The number of bytes written to each column so far. */
   readonly #tops = new Uint32Array(DELTA_COLUMNS);
   readonly #savedTops = new Uint32Array(DELTA_COLUMNS);
   #dictionaryCount = 0;

@@ -42,7 +42,7 @@ export class Fingerprint {
     return this.#hash;
   }
 
-  /** Sets the record's key and returns its hash. The upper half of that hash is the record's position. */
+  /** Sets the record's key and returns its hash. The hash's upper half is the record's position in the hash index. */
   setKey(bytes: Uint8Array, at: number, length: number): Halves {
     this.#set(PART.key, this.keyed(bytes, at, length));
     return this.#hash;
@@ -60,7 +60,7 @@ export class Fingerprint {
     parts[PART.kind] = kind;
   }
 
-  /** Takes the value, and returns the fingerprint. */
+  /** Sets the record's value, and returns the fingerprint of all parts. */
   finish(bytes: Uint8Array, at: number, length: number): Halves {
     this.#hash.xxh3(bytes, at, length, this.#secret[0] as number, this.#secret[1] as number);
     this.#set(PART.value, this.#hash);

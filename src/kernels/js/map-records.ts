@@ -10,7 +10,7 @@ const TIME_MAX = 2 ** 48 - 1;
 class JsMapRecords implements MapRecords {
   index(message: Uint8Array, at: number, count: number, fields: Int32Array): number {
     const input = new ByteReader(message, at);
-    /** The last record of each writer. */
+    /** For each writer's index, the offset in `fields` of that writer's latest record. */
     const last: number[] = [];
     let timeMs = 0;
     for (let record = 0; record < count * MAP_RECORD.words && input.refused === undefined; record += MAP_RECORD.words) {

@@ -36,7 +36,7 @@ interface Own {
  */
 export class Directory {
   readonly #port: LayerPort;
-  /** The leaves of this member. */
+  /** The leaves that are attached to this member, by name. */
   readonly #own = new Map<string, Own>();
   /**
    * The part of the directory that this member keeps: leaf name -> core member name -> when that attachment expires.
@@ -80,13 +80,13 @@ export class Directory {
     while (fields.left > 0) this.#note(nowMs, fields.text(), from.name, isHere);
   }
 
-  /** The core members of a leaf whose directory entry this member keeps. */
+  /** The core members that a leaf is attached to. Empty unless this member keeps the leaf's directory entry. */
   coresOf(nowMs: number, name: string): string[] {
     const cores = [...(this.#records.get(name) ?? [])];
     return cores.flatMap(([core, untilMs]) => (untilMs > nowMs ? [core] : [])).slice(0, CORES_MAX);
   }
 
-  /** The member that knows where a leaf is. */
+  /** The member that keeps this leaf's directory entry. */
   owner(nowMs: number, name: string): MemberRef {
     return this.choose(nowMs, name, 1)[0] as MemberRef;
   }

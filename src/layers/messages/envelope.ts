@@ -48,7 +48,7 @@ export const ENVELOPE = {
   answer: 2,
   /** Asks: "What does your clock say?" */
   clockRequest: 3,
-  /** The answer; the time is in `sentMs`. */
+  /** The answer to `clockRequest`. The clock's reading is in `sentMs`. */
   clockAnswer: 4,
   /** A message of the program with a topic. The data is a frame of the layer `topics`. */
   topicMessage: 5,

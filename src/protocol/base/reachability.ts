@@ -10,8 +10,8 @@ const STREAM_ACKS = 5;
 /** A reachable member is probed at least once in this many protocol periods, except in about 1 of 3,000 cases. */
 const UNPROBED_PERIODS = 8;
 /**
- * The minimum time that we wait for another member to probe us, ms. The wait is normally UNPROBED_PERIODS of our own
- * protocol periods, but other members may have longer periods than we do.
+ * We consider ourselves unreachable when nobody has probed us for UNPROBED_PERIODS protocol periods, but never sooner
+ * than this, ms. The minimum exists because other members may have longer periods than we do.
  */
 const UNPROBED_MS_MIN = 8000;
 
@@ -27,7 +27,7 @@ export class Reachability {
   #state: ReachabilityState = 'reachable';
   /** Probes that only TCP has answered since the last ack over UDP. */
   #streamAcks = 0;
-  /** When the first of those probes was answered, or when we were last probed, whichever is later. */
+  /** Since when no member has probed us. It is reset when `#streamAcks` goes from 0 to 1, and by each incoming ping. */
   #quietSinceMs = 0;
   #isProbed = false;
   #heardMs: number | undefined;
@@ -52,7 +52,7 @@ export class Reachability {
     return this.#heardMs === undefined || this.#state === 'tcpOnly' ? 0 : this.#timers.nowMs - this.#heardMs;
   }
 
-  /** True while our latest probes were answered only over TCP, but the state has not left 'reachable' yet. */
+  /** True when UDP may be blocked: our latest probes were answered only over TCP, but there is no conclusion yet. */
   get isInDoubt(): boolean {
     return this.#streamAcks > 0 && this.#state === 'reachable';
   }

@@ -13,7 +13,7 @@ export const NACKS_NEEDED = 2;
 type Event = EventOf<typeof RING_PROBE>;
 
 interface Ring {
-  /** The last indirect prober that got an ack from a member that did not answer us. */
+  /** The indirect prober that last reached a member that we could not reach directly. The next probe asks it first. */
   readonly lastProber: number | undefined;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
@@ -28,12 +28,13 @@ interface Ring {
 /** The probe of a successor whose heartbeat is missing. It goes through the stages of RING_PROBE. */
 export class RingProbe extends Ping<ProbeParts> {
   stage: StageOf<typeof RING_PROBE> = 'direct';
-  /** True when the ring has skipped this member, and already watches the next successor while this probe runs. */
+  /** True once the ring has moved on to watch the next successor, while this probe is still running. */
   isSkipped = false;
   readonly #ring: Ring;
   /**
-   * The number of probers that we asked for a nack, and the number of nacks received. Only probers with the fast
-   * profile are counted, because the nacks of others would come too late.
+   * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
+   * Only probers with the fast profile are asked for a nack and counted, because the nacks of others would come too
+   * late.
    */
   #probersAsked = 0;
   #nacks = 0;
@@ -54,7 +55,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.send();
   }
 
-  /** Other members wait for the timers of a ring probe, so they get priority. */
+  /** Schedules onStep(), and marks the timer as urgent, because other members wait for the result of a ring probe. */
   override stepAt(ms: number): void {
     this.port.context.timers.prioritize(ms);
     super.stepAt(ms);
@@ -72,7 +73,8 @@ export class RingProbe extends Ping<ProbeParts> {
 
   override onNack(nowMs: number): void {
     this.port.context.reachability.onPacketAck();
-    // The stage `repeated` only waits for a sign that the fault is not ours. The first nack is such a sign.
+    // The stage `repeated` waits for evidence that our own network works. The first nack proves that, so end the stage
+    // now.
     if (++this.#nacks === 1 && this.stage === 'repeated') this.endAt(nowMs);
   }
 
@@ -91,7 +93,8 @@ export class RingProbe extends Ping<ProbeParts> {
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
     this.send();
-    // Poll only near the end of the stage, because a member that is merely busy usually answers before the last ping.
+    // Ask other members to ping the member (the majority poll) only near the end of the stage. A member that is merely
+    // busy usually answers us before then.
     if (this.endMs - nowMs <= confirmingMs(config) / 2) this.#poll?.send();
     if (isConfirming) this.stepAt(nowMs + confirmingStepMs(config));
     else if (this.#mayFollowFailure) this.#ring.skip(nowMs, this);
@@ -100,7 +103,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Called when the time of a stage is over. */
   override onEnd(nowMs: number): void {
-    // The stage can still be `direct` here only if onStep() found the probe outdated.
+    // onStep() advances a valid probe beyond the direct ping. So if `#isDirect` still holds, the probe is outdated.
     this.#take(this.isCurrent() && !this.#isDirect ? this.#evidence(nowMs) : 'outdated');
     switch (this.stage) {
       case 'repeated':
@@ -115,7 +118,8 @@ export class RingProbe extends Ping<ProbeParts> {
         this.#askByStream(nowMs, () => this.#onStreamSilence());
         break;
       case 'suspect': {
-        // The suspicion owns the poll from now on.
+        // Hand the majority poll over to the suspicion. Clear `#poll` first, so that ending the probe does not close
+        // it.
         const poll = this.#poll;
         this.#poll = undefined;
         this.#giveUpPackets();
@@ -155,9 +159,9 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * True when this member may be one of several consecutive failed members on the ring, which we probe concurrently. We
-   * assume this when any running ring probe, including this one, already points to a failure. Either the ring has
-   * skipped that probe's member (`isSkipped`), or no indirect prober has answered that probe (stage `repeated`).
+   * True when several consecutive members of the ring may have failed, in which case we probe them concurrently. The
+   * evidence is any running ring probe, including this one, that already points to a failure: the ring has moved past
+   * its member (`isSkipped`), or none of its indirect probers has answered (stage `repeated`).
    */
   get #mayFollowFailure(): boolean {
     return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
@@ -188,8 +192,8 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #confirm(nowMs: number): void {
-    // Start the majority poll now, before the suspicion that will use it. The suspicion alone is too short for distant
-    // or busy members to answer the poll.
+    // Open the majority poll (see MajorityPoll) now, although only the suspicion that may follow needs its result. A
+    // suspicion is so short that distant or busy members could not answer within it.
     this.#poll = this.port.polls.open(nowMs, this.slot);
     this.endAt(nowMs + confirmingMs(this.port.context.config));
     this.stepAt(nowMs);
@@ -198,7 +202,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#ring.skip(nowMs, this);
   }
 
-  /** `ext` is 0 when another member has forwarded the ack. */
+  /** Ends the probe as a success. `ext` holds the ack's capability flags, and is 0 if another member forwarded it. */
   #succeed(nowMs: number, ext: number): void {
     const { awareness, stats } = this.port.context;
     stats.ringProbesAcked++;
@@ -210,16 +214,17 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * Ends the probe without a verdict. Either the fault is probably ours, or the probers do not know the member. The
-   * latter can happen with an unverified member, which is one that we know only from others.
+   * Ends the probe without a verdict, because no indirect prober has answered. Either our own network is at fault, or
+   * the probers do not know the member. The latter can happen if it is unverified: we have only heard of it from
+   * others.
    */
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;
     const isUnverified = unverified.isUnverified(this.slot);
-    // Ping over a stream to find out whether UDP is blocked, in two cases. First, when the member is unverified: if UDP
-    // was blocked from the start, no member could be verified, and all would look spoofed. Second, when our own
-    // reachability is in doubt: round-robin probes would need half a minute to settle that, because a bad health score
-    // slows them down.
+    // Ping over TCP to find out whether UDP is blocked, in two cases:
+    // - The member is unverified. If UDP was blocked from the start, all members stay unverified and look spoofed.
+    // - Our recent probes were answered only over TCP (`isInDoubt`). Round-robin probes would need half a minute to
+    //   settle that, because our bad health score slows them down.
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;
@@ -252,7 +257,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #onStreamSilence(): void {
-    // The stream ping that was sent in the stage `confirming` may have been answered meanwhile.
+    // The probe may have succeeded meanwhile, through a late ack to the TCP ping of the earlier stage `confirming`.
     if (this.stage !== 'stream') return;
     this.#take('silence');
     this.#accuse(this.port.context.timers.nowMs, undefined);

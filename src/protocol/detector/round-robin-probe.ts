@@ -23,10 +23,7 @@ interface RoundRobin {
   silenceMs(nowMs: number): number;
 }
 
-/**
- * The lowest protocol versions at which a peer answers a ping over a stream, and at which it sends nacks (protocol
- * §16).
- */
+/** The minimum protocol versions that a peer needs to answer TCP pings and to send nacks (protocol §16). */
 const STREAM_PING_VERSION = 3;
 const NACK_VERSION = 4;
 
@@ -99,7 +96,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
       return;
     }
     this.port.pace.resume(nowMs);
-    // A late timer must not reduce the time that others have for their answers.
+    // If this timer fired late, extend the probe by the same amount, so that indirect probers keep their full time.
     if (isLateOnRoundRobin(config, lateMs)) {
       this.endAt(this.endMs + lateMs);
       stats.verdictsDeferred++;
@@ -125,13 +122,15 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     this.#finish(nowMs, this.#isAckedByStream);
     if (this.#isAckedByStream) return;
-    // The member may have left our scope, because it or this node has moved to another zone.
+    // Discard the result if the member has restarted, is already gone, or is no longer one that we monitor (`scope`).
+    // The last happens when it or this node has moved to another zone.
     if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot)) {
       this.#take('outdated');
       stats.probesMoot++;
       return;
     }
-    // An unverified member may not exist, or be unknown to the probers. Its silence says nothing about our health.
+    // Worsen our own health score, unless the member is unverified (known only from others). Such a member may not
+    // exist, or be unknown to the probers, so its silence says nothing about our health.
     if (!unverified.isUnverified(slot))
       awareness.apply(this.#nacksExpected > 0 ? this.#nacksExpected - this.#nacksReceived : 1);
     unverified.onSilence(slot);
@@ -148,7 +147,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     else this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
   }
 
-  /** True when the ring watches the member too. */
+  /** True when the heartbeat ring of the fast profile also monitors this member, besides the round-robin probes. */
   get #isOnRing(): boolean {
     const { context } = this.port;
     return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelySpoofed(this.slot);
@@ -191,9 +190,9 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
-    // We have asked all other members, so the missing nacks may mean that all of them have failed. We therefore blame
-    // ourselves only if a packet has arrived since the probe began. With zones, even that proves nothing, because the
-    // packet may have come from another zone.
+    // In a cluster this small, every other member was an indirect prober, and all of them may really have failed. So
+    // blame ourselves only if some packet has arrived since the probe began. With zones (`isPart`), never blame
+    // ourselves here, because that packet may have come from another zone.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
   }
 

@@ -17,8 +17,7 @@ const ACK_BYTES_MAX = 128;
 type AckPayload = (seqNo: number, from: Address, local: Address | undefined) => Uint8Array | null;
 
 /**
- * Answers the messages on streams that others opened to us: one per stream (protocol §7.5), or two with delta
- * push-pull.
+ * Answers the messages on incoming streams. A stream carries one message (protocol §7.5), or two in a delta push-pull.
  */
 export class Acceptor {
   readonly #context: Context;
@@ -35,7 +34,10 @@ export class Acceptor {
     this.#layers = layers;
   }
 
-  /** Returns the answer, or the request to send our whole state; undefined means: close without an answer. */
+  /**
+   * Handles one message, and returns the reply. A WantedState tells the caller to reply with our full state, and
+   * undefined tells it to close the stream without a reply.
+   */
   *handle(
     nowMs: number,
     from: Address,
@@ -107,7 +109,7 @@ export class Acceptor {
     return slot < 0 ? '' : members.name(slot);
   }
 
-  /** Answers a ping that came over a stream because packets failed, or that opens a watch connection. */
+  /** Answers a TCP ping. Peers send one when UDP pings fail, and to open a crash-watch connection (see CrashWatch). */
   #ping(message: Uint8Array, from: Address, local: Address | undefined): Uint8Array | undefined {
     const { self, stats } = this.#context;
     const ping = decodeMessage(message);

@@ -18,8 +18,8 @@ export interface RowBlock {
 }
 
 /**
- * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. `withStarts`: the reader
- * understands the start times of members.
+ * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. Set `withStarts` to include the
+ * members' start times, if the receiver can decode them.
  */
 export function encodeBlock(
   { sync: { delta }, table }: EngineKernels,

@@ -22,7 +22,7 @@ export class FarthestMember {
   #confirmedMs = 0;
   #samples = 0;
 
-  /** Round trips up to `nearMs` need no allowance. */
+  /** A member whose round trip is at most `nearMs` counts as near, and does not extend any timeout. */
   constructor(members: TableView, nearMs: number) {
     this.#members = members;
     this.#nearMs = nearMs;

@@ -3,10 +3,13 @@ import { nameCheck } from '../../wire/sender-tag.ts';
 import { Summary } from './summary.ts';
 import type { TableView } from './table-view.ts';
 
-/** Finds the member that a sender's tag names (src/wire/sender-tag.ts). */
+/** Identifies a packet's sender from its sender tag, which holds two hashes of its name (src/wire/sender-tag.ts). */
 export class SenderTags {
   readonly #members: TableView;
-  /** Slots by ring position. It is built only when a tag does not match the member at the packet's source address. */
+  /**
+   * Member slots by ring position, the first hash in a tag. This index is a fallback, built only when the member at a
+   * packet's source address does not match the tag.
+   */
   readonly #index: Summary<Map<number, number[]>>;
 
   constructor(members: TableView) {
@@ -14,7 +17,7 @@ export class SenderTags {
     this.#index = new Summary(members, () => this.#build());
   }
 
-  /** The slot of the member whose tag is at `at`; -1 when we do not know it. */
+  /** Reads the sender tag at offset `at` of `bytes`. Returns the sender's slot, or -1 for an unknown sender. */
   slotOf(nowMs: number, from: Address, bytes: Uint8Array, at: number): number {
     const members = this.#members;
     const position = wordAt(bytes, at);

@@ -15,7 +15,7 @@ interface Change {
   readonly kind: Exclude<RecentUpdate['kind'], 'broadcast'> | 'revised';
   readonly subject: string;
   readonly heardMs: number;
-  /** The change in the number of living members. */
+  /** How this change affects the number of living members: +1, 0 or -1. */
   readonly more: number;
 }
 
@@ -26,7 +26,7 @@ interface Change {
 export class UpdateMemory {
   readonly #table: MemberTable;
   readonly #members: Pick<TableView, 'textOf'>;
-  /** The member names of the journal's entries before #namedEnd, at the same positions as in the journal. */
+  /** The member name for each journal entry, at the same index as the entry. Filled in up to entry #namedEnd. */
   readonly #names: string[] = [];
   #namedEnd = 0;
   /** A ring buffer of the latest broadcasts. */
@@ -43,8 +43,8 @@ export class UpdateMemory {
   }
 
   /**
-   * Copies the names of the journal's entries. Call this before members are removed, because their name ids are then
-   * reused.
+   * Resolves the name ids of new journal entries, and saves the names in #names. Call this before members are removed,
+   * because their name ids are then reused.
    */
   keepNames(): void {
     const end = journalEnd(this.#table);

@@ -39,8 +39,8 @@ export class ZoneUpdates {
   }
 
   /**
-   * Sends the message bytes[start, end) about a member to the other zones, if we are the relay that is responsible for
-   * it.
+   * Forwards an update about the member in `slot` to the other zones, if we are one of the relays responsible for that
+   * member. The encoded update is bytes[start, end).
    */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
     const { members, timers } = this.#context;
@@ -81,7 +81,7 @@ export class ZoneUpdates {
     return true;
   }
 
-  /** Sends the waiting updates, or ends the pause. */
+  /** Sends the queued updates and starts a pause of PAUSE_MS. If none are queued, the next update is sent at once. */
   tick(nowMs: number): void {
     this.#isPaused = this.#waiting.size > 0;
     if (!this.#isPaused) return;

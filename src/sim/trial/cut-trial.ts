@@ -18,7 +18,7 @@ export interface Cut {
   readonly cutMs: number;
   /** The number of cuts. The network works for up to two seconds in between. */
   readonly times: number;
-  /** The number of zones; 0 = none. The cut runs across the zones. */
+  /** The number of zones; 0 = none. The cut does not follow zone boundaries. */
   readonly zones: number;
   /** The members have the option `seeds`. */
   readonly hasSeeds: boolean;
@@ -34,10 +34,11 @@ export interface Cut {
  */
 const HEAL_MS = { short: 5000, long: 15_000 } as const;
 /**
- * The further time limit until all members know of a real death, ms. With `lan` it is the longest suspicion timeout.
+ * The extra time allowed for all members to detect a member that really failed (`hasDeath`), ms. For the `lan` profile,
+ * it is the longest suspicion timeout.
  */
 const DEATH_MS = { fast: 3000, lan: 90_000 } as const;
-/** Late effects of the cut would show within this time, ms. */
+/** How long the trial keeps running after the cluster has healed, to catch delayed effects of the cut, ms. */
 const AFTERMATH_MS = { fast: 5000, lan: 30_000 } as const;
 const ZONE_DELAY_MS = 30;
 const LOOK_MS = 100;

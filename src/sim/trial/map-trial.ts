@@ -12,22 +12,25 @@ import { type Playable, play } from './play.ts';
 
 /** Options of runMapTrial(). */
 export interface MapTrialOptions extends TrialOptions {
-  /** True: n0 forges state about the writes of the others. Default: with every third seed. */
+  /** Makes node n0 forge state about the other nodes' writes. Default: true for every third seed. */
   readonly hasLiar?: boolean | undefined;
 }
 
 const MAP = 'trial';
 const NODES_MIN = 3;
 const NODES_MAX = 8;
-/** Length of the safety phase and of its steps, ms. */
+/** The length of the first phase, in which nodes write while faults are injected, and of each step in it, ms. */
 const SAFETY_MS = 90_000;
 const STEP_MS = 500;
 const KEYS = 12;
 const ELEMENTS = 4;
-/** Time limit for healing, ms: members have to agree, and then each map has to exchange with others. */
+/**
+ * The time limit for all replicas to converge after the faults end, ms. It covers both the repair of the member lists
+ * and the anti-entropy exchanges that follow.
+ */
 const HEAL_BOUND_MS = 240_000;
 
-/** Parameters from the seed, besides the faults themselves. */
+/** The trial's parameters, drawn at random from the seed. The individual faults are drawn later. */
 interface MapParameters {
   readonly nodes: number;
   readonly options: MapOptions;
@@ -46,9 +49,9 @@ function draw(prng: Prng): MapParameters {
       ownerTtlMs: pick([5000, 20_000, 60_000]),
       gossipFanout: pick([0, 2, 3]),
       strategy: pick(['checksumFirst', 'checksumFirst', 'checksumFirst', 'range', 'merkle']),
-      // A retention site is a node that keeps a dormant copy of a collected tombstone. With only a few sites, a deleted
-      // value can come back, which is a known limit of the method. It happens when a node returns with an old write
-      // that nobody else has seen, and meets no retention site of that key.
+      // Retention sites are the nodes that keep a dormant copy of a tombstone after it is collected. With few sites, a
+      // deleted value can reappear: a node returns with an old write that nobody else has seen, and meets no site for
+      // that key. This is a known limit of the method.
       retentionSites: pick([4, NODES_MAX]),
       packetBytes: pick([512, 1200]),
     },
@@ -95,7 +98,7 @@ export function runMapTrial(seed: number, options: MapTrialOptions = {}): TrialR
 
 class MapTrial implements Playable {
   healMs = 0;
-  /** The drawn parameters, for people. */
+  /** A human-readable log of the trial: its random parameters, then its events. */
   readonly story: string[] = [];
   readonly #simulation: Simulation;
   readonly #parameters: MapParameters;
@@ -295,7 +298,7 @@ class MapTrial implements Playable {
     this.#verify();
   }
 
-  /** Nobody writes any more. Tombstones must disappear, and nothing may come back. */
+  /** The last phase, without writes: checks that all tombstones are collected, and that no deleted value reappears. */
   #rest(): void {
     const simulation = this.#simulation;
     const { certificateIntervalMs = 0 } = this.#parameters.options;

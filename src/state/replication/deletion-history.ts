@@ -8,11 +8,11 @@ const TRIES = 3;
 /** The number of members whose history is fetched after the map was opened. */
 const FIRST_SOURCES = 3;
 /**
- * After the first fetch of a history, the shortest pause between two further fetches, ms. It is long, because a history
- * has up to 150 kB.
+ * The minimum interval between fetches that fill possible gaps in the history (see noteReunion()), ms. It is long,
+ * because a history has up to 150 kB.
  */
 const PAUSE_MS = 300_000;
-/** A requested history is accepted for this long, ms: the timeout of a stream. */
+/** How long we wait for a history that we have requested, ms. It equals the timeout of a stream. */
 const ANSWER_MS = 15_000;
 
 interface Request {
@@ -96,7 +96,7 @@ export class DeletionHistory {
     return out.toBytes();
   }
 
-  /** Takes a member's answer. Returns false when it cannot be read. */
+  /** Merges the history from a member's answer into ours. Returns false when the answer is malformed. */
   hear(nowMs: number, peer: string, answer: Uint8Array): boolean {
     const input = new MessageReader(answer);
     const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];

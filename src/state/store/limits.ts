@@ -72,7 +72,7 @@ export function checkLength(what: string, length: number, max: number): void {
   );
 }
 
-/** Maximum size in bytes of a record's key: two parts and a tag. */
+/** Maximum size in bytes of a record's full key: a type byte and up to two parts, such as an owner's name and a key. */
 export const RECORD_KEY_BYTES_MAX = Math.min(KEY_BYTES_MAX, 3 * 1024);
 
 /** Throws ERR_MAP_LIMIT when a value of this length is too long. */
