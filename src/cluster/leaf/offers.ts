@@ -88,7 +88,7 @@ export class LeafRegistration implements AsyncDisposable {
   async accepted(): Promise<void> {
     while (
       this.#problem === undefined &&
-      ![...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent > 0)
+      ![...this.#cores.values()].some(({ sentVersion }) => sentVersion > 0)
     )
       await this.#next();
     if (this.#problem !== undefined) throw this.#problem;
@@ -137,7 +137,7 @@ export class LeafRegistration implements AsyncDisposable {
 
   /** Resolves when all core members have the latest version of the service. */
   async #untilSent(): Promise<void> {
-    while ([...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent < this.#version))
+    while ([...this.#cores.values()].some(({ sentVersion }) => sentVersion < this.#version))
       await this.#next();
   }
 
