@@ -13,14 +13,14 @@
 namespace hearsay::kernels {
 
 inline constexpr uint32_t kVsnBytes = 6;
-/// Layers and versions, the first bytes of a profile.
+/// The size of a profile's first fields: the member's set of layers and its protocol versions.
 inline constexpr uint32_t kAbilityBytes = layout::profile::port;
 
 inline bool same_bytes(std::span<const uint8_t> a, std::span<const uint8_t> b) {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
 }
 
-/// Reads kStartBytes bytes; 0 for any other length.
+/// Reads a process's start time, ms: a big-endian integer of kStartBytes bytes. Returns 0 for any other length.
 inline uint64_t read_start(std::span<const uint8_t> bytes) {
   if (bytes.size() != layout::kStartBytes) return 0;
   uint64_t ms = 0;
@@ -67,7 +67,7 @@ struct Profile {
     return value;
   }
 
-  /// 0 when it is unknown.
+  /// The start time of the member's process, ms; 0 when it is unknown.
   uint64_t start_ms() const { return read_start(start); }
 
   bool is_at(uint32_t other_port, std::span<const uint8_t> other_ip) const {
@@ -111,7 +111,7 @@ class ProfileDraft {
     if (!has_ext || is_start_lost) set_details(has_ext ? layers_ : known.layers(), known.start_ms());
   }
 
-  /// 0 when the draft has no start.
+  /// The start time of the member's process, ms; 0 when the draft has none.
   uint64_t start_ms() const { return start_ms_; }
 
   /// True when the record contained all six version bytes.
@@ -140,7 +140,8 @@ class ProfileDraft {
 
   bool is_same_address(const Profile& known) const { return same_bytes(known.address, Profile(bytes()).address); }
   bool is_same_meta(const Profile& known) const { return same_bytes(known.meta, Profile(bytes()).meta); }
-  /// True when an alive message about ourselves has our metadata and exactly our six version bytes.
+  /// True when this draft has the same metadata and exactly the same six version bytes as `known`. It is used to
+  /// compare an alive message about ourselves with our own profile.
   bool is_same_content(const Profile& known) const {
     return vsn_length_ == kVsnBytes && is_same_meta(known) && same_bytes(known.vsn, Profile(bytes()).vsn);
   }

@@ -68,10 +68,10 @@ export interface LinkStats {
 export class Calls {
   readonly #host: CallsPort;
   readonly #channels = new Map<number, Outbound | Inbound>();
-  /** The links that take new messages, and those that take new requests, by member. */
+  /** The current outbound links by member name: one for one-way messages, and one for requests. */
   readonly #forMessages = new Map<string, Outbound>();
   readonly #forRequests = new Map<string, Outbound>();
-  /** Members to which a link could not be opened a moment ago. */
+  /** Members that we have just failed to dial. Until `untilMs`, requests to them fail at once with the reason `why`. */
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
   readonly #local = new Set<Request>();
   readonly #dirty = new Set<Channel>();
@@ -206,7 +206,7 @@ export class Calls {
     this.#onQuiet?.();
   }
 
-  /** Returns the reason when the request cannot be queued. */
+  /** Queues the request on a link to `to`, dialling one if necessary. Returns the reason if that is not possible. */
   #route(to: string, request: Request): string | undefined {
     if (to === this.#host.name) {
       this.#runLocally(request);
@@ -303,7 +303,8 @@ export class Calls {
   #onOpened(id: number, member: string, address: Address): void {
     const host = this.#host;
     if (id > 0) {
-      // We closed the link while the engine was handing it over.
+      // A positive id belongs to a link that we dialled. We dropped it before the engine reported it as open, so close
+      // it.
       host.drive([{ kind: 'close', id }]);
       return;
     }

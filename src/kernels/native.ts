@@ -63,7 +63,10 @@ function candidates(): string[] {
   );
 }
 
-/** Chooses the advice that suits the installation, because a package from npm has no sources to build from. */
+/**
+ * Chooses the advice for an error message: `inCheckout` in a source checkout, or `installed` in a package from npm,
+ * which has no sources to build from.
+ */
 function advice(inCheckout: string, installed: string): string {
   return existsSync(`${packageRoot}binding.gyp`) ? inCheckout : installed;
 }

@@ -10,7 +10,7 @@ const PACKET_BYTES_MAX = 4096;
 
 let scratch: Uint8Array | undefined;
 
-/** The datagram with a message of the layer `leaves`. */
+/** Wraps `body` as a message of the layer `leaves`, and returns the datagram to send. */
 export function sealPacket(seal: PacketSeal, body: Uint8Array): Uint8Array {
   const message = new Uint8Array(2 + body.length);
   message[0] = MESSAGE.layer;
@@ -19,7 +19,7 @@ export function sealPacket(seal: PacketSeal, body: Uint8Array): Uint8Array {
   return seal.seal(message, false);
 }
 
-/** The message of the layer `leaves` in a datagram; undefined when it contains anything else. */
+/** Extracts the body of a `leaves` message from a datagram. Returns undefined if it contains anything else. */
 export function openPacket(seal: PacketSeal, bytes: Uint8Array): Uint8Array | undefined {
   const opened = seal.open(bytes);
   const message = typeof opened !== 'number' && opened[0] === MESSAGE.compress ? decompress(opened) : opened;

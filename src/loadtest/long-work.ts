@@ -1,6 +1,6 @@
 /** The longest time that this work may run before it yields to the event loop for packets and timers, ms. */
 const PASS_MS = 8;
-/** A node may continue for this long before others get their turn, ms. */
+/** The time slice: how long one node's work may run before the next node gets its turn, ms. */
 export const SLICE_MS = 50;
 
 /**

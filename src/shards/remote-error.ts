@@ -2,18 +2,18 @@ import { type Fields, jsonOf } from './messages.ts';
 
 /** Maximum number of characters of an exception's message, name and code that are sent to the caller. */
 const TEXT_CHARACTERS = 1000;
-/** Maximum number of characters of its stack: about a hundred frames. */
+/** Maximum number of characters of an exception's stack that are sent to the caller: about a hundred frames. */
 const STACK_CHARACTERS = 8000;
 
-/** The `cause` of ERR_ANSWER_FAILED: what `answer` has thrown at the owner. */
+/** The `cause` of ERR_ANSWER_FAILED: the exception that the `answer` callback threw on the shard's owner. */
 export interface RemoteError extends Error {
   /** The `code` of the exception, if that was a string or a number. */
   readonly code?: string | number;
-  /** Name of the member on which it was thrown. */
+  /** Name of the member on which the exception was thrown. */
   readonly member: string;
 }
 
-/** Never throws, whatever was thrown. */
+/** Returns the message of any thrown value, cut to TEXT_CHARACTERS. This function itself never throws. */
 export function textOfThrown(thrown: unknown): string {
   try {
     const { message } = Object(thrown);

@@ -68,7 +68,7 @@ export class HeartbeatTable {
     return this.#get(HEARTBEAT_HEADER.wakeMs);
   }
 
-  /** The cause of the last alarm: the time at which the missed heartbeat, or the late call of tend(), was due. */
+  /** The deadline whose miss raised the last alarm: when an expected heartbeat, or a call of tend(), was due. */
   get alarmMs(): number {
     return this.#get(HEARTBEAT_HEADER.alarmMs);
   }
@@ -89,7 +89,7 @@ export class HeartbeatTable {
     }
   }
 
-  /** The offload for the engine of a row. Call this once per engine. */
+  /** Resets the row, and returns the HeartbeatOffload through which an engine uses it. Call this once per engine. */
   keeper(row: number): HeartbeatOffload {
     this.stop(row);
     this.memory.fill(0, this.#rowAt(row), this.#rowAt(row + 1));
@@ -183,7 +183,10 @@ export class HeartbeatTable {
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, NEVER);
   }
 
-  /** Until `untilMs`, this row sends nothing, and the addon handles only its repeated heartbeats. */
+  /**
+   * Pauses the row until `untilMs`. It sends no heartbeats meanwhile. The addon still consumes the expected heartbeats,
+   * but leaves all other datagrams to TypeScript.
+   */
   pause(row: number, untilMs: number): void {
     this.#sendMs[row] = Math.max(this.#sendMs[row] as number, untilMs);
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, untilMs);
@@ -215,7 +218,7 @@ export class HeartbeatTable {
     return true;
   }
 
-  /** See HeartbeatOffload. */
+  /** Consumes a heartbeat that differs from the expected one only in its digest. See HeartbeatOffload.renew(). */
   renew(row: number, nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean {
     if (!this.#isExpected(row, from, datagram)) return false;
     const at = this.#rowAt(row);
@@ -258,7 +261,7 @@ export class HeartbeatTable {
     const poll = (): void => {
       cancel = undefined;
       const exactMs = clock.now();
-      // A timer may fire a fraction of a ms early.
+      // A timer may fire a fraction of a ms early. Round the time up in that case, so that the work counts as due.
       const isAlarm = this.tend(exactMs < this.wakeMs ? Math.ceil(exactMs) : Math.floor(exactMs), send);
       plan();
       if (isAlarm) alarm();

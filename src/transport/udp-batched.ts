@@ -39,7 +39,7 @@ let threadRing: Ring | undefined;
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
-/** Calls `use` at once and whenever the keys change, until the function that it returns is called. */
+/** Subscribes to the encryption keys: calls `use` now and at each change. Returns a function that unsubscribes. */
 export type FollowSeal = (use: NativeUdpSocket['useSeal']) => (() => void) | undefined;
 
 /**
@@ -121,9 +121,9 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Turns on the fast path for this row of the heartbeat table: the addon then applies common datagrams to the member
-   * table itself. Does nothing unless that table is native. Call this after keepHeartbeats(), with the same label and
-   * keys (`followSeal`) for all rows.
+   * Turns on the fast path for this row of the heartbeat table: the addon then applies common datagrams directly to the
+   * member table. Does nothing unless the member table is native. Call this after keepHeartbeats(). All rows must have
+   * the same label and keys, which `followSeal` supplies.
    */
   useFastPath(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
     if (handle === undefined) return;
@@ -185,7 +185,7 @@ export class BatchedSocket implements PacketSocket {
       this.#blocked = true;
       socket.watch(1);
     }
-    // Do this last, because a handler may send.
+    // Call the handlers last, when the send buffer is consistent again, because a handler may send more datagrams.
     for (const to of refused) this.#handlers.unreachable?.(to);
   }
 

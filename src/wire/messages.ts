@@ -18,11 +18,11 @@ export interface Ping {
   readonly seqNo: number;
   /** Name of the intended receiver. Empty: any node at this address. */
   readonly node: Uint8Array;
-  /** The prober's IP, 4 or 16 bytes. Null or empty: not written. */
+  /** The prober's IP, 4 or 16 bytes. It is omitted from the message when it is null or empty. */
   readonly sourceAddr: Uint8Array | null;
-  /** 0: not written. */
+  /** The prober's port. It is omitted from the message when it is 0. */
   readonly sourcePort: number;
-  /** Empty: not written. */
+  /** The prober's name. It is omitted from the message when it is empty. */
   readonly sourceNode: Uint8Array;
   readonly ext?: number;
 }
@@ -33,12 +33,12 @@ export interface IndirectPing {
   /** The prober's sequence number. The indirect prober puts it into the ack or nack that it returns. */
   readonly seqNo: number;
   readonly target: Uint8Array | null;
-  /** 0: the port on which the indirect prober itself listens. */
+  /** The target's port. If it is 0, the indirect prober assumes the port on which it listens itself. */
   readonly port: number;
   readonly node: Uint8Array;
   /** Whether the prober wants a nack. */
   readonly nack: boolean;
-  /** EVIDENCE bits that the indirect prober is asked for. */
+  /** EVIDENCE bits: what the indirect prober should also test, such as whether the target refuses connections. */
   readonly evidence?: number;
   readonly sourceAddr: Uint8Array | null;
   readonly sourcePort: number;
@@ -56,7 +56,7 @@ export interface Accusation {
   readonly incarnation: number;
   readonly node: Uint8Array;
   readonly from: Uint8Array;
-  /** EVIDENCE bits. */
+  /** EVIDENCE bits: what supports the accusation, such as a refused connection. */
   readonly evidence?: number;
 }
 

@@ -23,16 +23,14 @@ const END = '\0';
 export interface BlockingQuery<T = unknown> {
   /** What the answer depends on, such as `service/web`. */
   readonly subject: string;
-  /** The answer depends on every subject with this prefix. */
+  /** True when `subject` is a prefix, so that the answer depends on every subject that starts with it. */
   readonly isPrefix?: boolean;
   /** Distinguishes queries that have the same subject but different request options. */
   readonly variant?: string;
   readonly read: () => T;
   /** Derives an index from the answer, where that is possible. The index may grow while the answer is unchanged. */
   readonly indexOf?: (answer: T) => number | undefined;
-  /**
-   * While the answer is an empty list, a change of any subject with this prefix also counts as a change of the answer.
-   */
+  /** Replaces `subject` while the answer is an empty list: waiting clients then watch this subject instead. */
   readonly subjectWhenEmpty?: string;
   /** Writes the answer. Default JSON.stringify(). */
   readonly toJson?: (answer: T) => string;
@@ -159,8 +157,8 @@ export class BlockingQueries {
   }
 
   #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
-    // finish() below can reuse this prefix, although watchedPrefixOf() depends on the current answer. When the answer
-    // changes, all waiting clients are woken at once, so none keeps waiting under an outdated prefix.
+    // The prefix depends on the current answer, but it cannot become outdated while a client waits, because a changed
+    // answer wakes all waiting clients. So finish() can safely use the same prefix to stop watching.
     const prefix = watchedPrefixOf(topic);
     this.#watched.add(prefix, topic);
     return new Promise((resolve) => {

@@ -4,7 +4,7 @@ import { type StateName, stateOf } from './state.ts';
 /** Consul's numeric member statuses. Consul also counts a suspected member as alive. */
 const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
 
-/** A member in the shape of Consul. */
+/** A member in the JSON format of Consul's HTTP API. */
 export interface ConsulMember {
   readonly Name: string;
   readonly Addr: string;

@@ -30,7 +30,7 @@ export class Handlers {
   readonly #running = new Map<Lane, Promise<void>>();
   #lanes: readonly Lane[] = [];
   #isClosed = false;
-  /** Members that had failed or left at the last look. */
+  /** The members that were dead or had left at the last call of lookForForgotten(). */
   #gone: readonly Member[] = [];
   #looking: NodeJS.Timeout | undefined;
   #self: Member;
@@ -122,7 +122,7 @@ export class Handlers {
   }
 
   async #work(lane: Lane): Promise<void> {
-    // Wait one turn, so that members which join together are passed to a single run.
+    // Wait one turn of the event loop, so that members which join together are passed to a single run of the script.
     await new Promise((resolve) => setImmediate(resolve));
     for (let next = lane.take(); next.length > 0; next = lane.take()) {
       for (const trigger of next) {

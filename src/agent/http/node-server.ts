@@ -31,7 +31,7 @@ export class NodeServer implements ServerFace {
   readonly #servers: Server[] = [];
   /** For each TLS server, a function that reloads its certificate from the files. */
   readonly #renewals: (() => void)[] = [];
-  /** Viewers by path, each with the connection beneath it. */
+  /** The WebSocket clients (viewers) by URL path. Each WebSocket maps to its underlying socket. */
   readonly #viewers = new Map<string, Map<WebSocket, Duplex>>();
   readonly #sockets = new WebSocketServer({
     noServer: true,
@@ -130,7 +130,8 @@ export class NodeServer implements ServerFace {
       end();
       if (!response.writableFinished) caller.leave();
       const next = queue.shift();
-      // Node reports the end of the current response only.
+      // Start the next pipelined request only if the socket is still open. Node emits 'close' only for the current
+      // response, so a request that started on a closed socket would never be cleaned up.
       if (next && !socket.destroyed) next();
       else this.#queues.delete(socket);
     });
@@ -247,7 +248,7 @@ function textFrame(text: string): Buffer {
   return frame;
 }
 
-/** Writes a piece, and waits until the client has taken enough of it. */
+/** Writes a chunk, and waits for 'drain' if the buffer is full. Destroys the response if that exceeds `stallMs`. */
 function writeAndDrain(response: ServerResponse, piece: string | Uint8Array, stallMs: number): Promise<void> {
   if (response.write(piece)) return Promise.resolve();
   return new Promise((resolve) => {

@@ -51,7 +51,7 @@ export function expandAddresses(text: string, addresses: () => Addresses = ownAd
   return expanded;
 }
 
-/** The words of each step. */
+/** Splits a pipeline at `|` into steps, and each step into its function's name and arguments. */
 function stepsOf(pipeline: string): string[][] {
   const steps: string[][] = [[]];
   for (const [word, quoted, raw] of pipeline.matchAll(/"((?:\\.|[^"\\])*)"|`([^`]*)`|\||[^\s|]+/g)) {

@@ -11,11 +11,11 @@ const COUNTED: Readonly<Partial<Record<LiveEventKind, 'joined' | 'failed' | 'lef
   left: 'left',
 };
 
-/** The latest events, and what the last hour was like. */
+/** Keeps the latest events, and per-minute counts of the joins, failures and leaves of the last hour. */
 export class History {
   #events: LiveEvent[] = [];
   readonly #minutes = Array.from({ length: MINUTES }, () => ({ joined: 0, failed: 0, left: 0 }));
-  /** The minute of the last entry, counted since 1970. */
+  /** The minute that the last entry of #minutes covers, in minutes since 1970. */
   #minute = 0;
 
   /** The latest events, oldest first. */

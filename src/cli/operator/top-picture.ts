@@ -8,7 +8,7 @@ import { clip, many, Terminal } from '../output/terminal.ts';
 export interface TopMember {
   readonly state: StateName;
   readonly address: string;
-  /** When the state began, if the agent saw it. */
+  /** When the member entered this state; undefined if the agent did not see that happen. */
   readonly since?: number | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface TopPicture {
  * The member states, the worst first. When a square stands for several members, it shows the worst state among them.
  */
 const STATES = ['failed', 'suspected', 'blocked', 'alive', 'left'] as const satisfies readonly StateName[];
-/** For terminals without colours. */
+/** The letter that represents each state on terminals without colours. */
 const LETTERS: Readonly<Record<StateName, string>> = {
   failed: 'F',
   suspected: 's',
@@ -116,7 +116,7 @@ function clock(at: number): string {
   return new Date(at).toTimeString().slice(0, 8);
 }
 
-/** "12 s", "3 min", "2 h". */
+/** Formats a duration, such as "12 s", "3 min" or "2 h". */
 function lasting(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 120) return `${seconds} s`;

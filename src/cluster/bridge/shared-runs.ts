@@ -3,7 +3,7 @@
  * flight. This size holds two runs if the members' names and metadata have typical lengths.
  */
 export const SHARED_RUNS_BYTES = 256 * 1024;
-/** Word 0 counts the unread runs. The runs follow, each preceded by its length. */
+/** Memory layout: word 0 counts the unread runs (batches of events). The runs follow, each preceded by its length. */
 const UNREAD = 0;
 const FIRST = 1;
 
@@ -19,7 +19,7 @@ export class SharedRuns {
     this.#words = new Int32Array(memory);
   }
 
-  /** For the engine's thread. Returns the position of the run; undefined when there is no space. */
+  /** Writes a batch of events, on the engine's thread. Returns its position, or undefined when there is no space. */
   write(run: Int32Array): number | undefined {
     const words = this.#words;
     const at = Atomics.load(words, UNREAD) === 0 ? FIRST : this.#end;
@@ -31,7 +31,7 @@ export class SharedRuns {
     return at;
   }
 
-  /** For the program's thread, once for each position. */
+  /** Copies out the batch at position `at`, on the program's thread. Call it exactly once for each write(). */
   read(at: number): Int32Array {
     const words = this.#words;
     const run = words.slice(at + 1, at + 1 + (words[at] as number));

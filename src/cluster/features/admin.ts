@@ -67,13 +67,13 @@ export interface Spread {
    * member.
    */
   readonly arrivals: ReadonlyMap<string, number>;
-  /** Members that answered, but have not received it or have forgotten it. */
+  /** Members that answered, but have not received the update or have forgotten it. */
   readonly unaware: readonly string[];
   /** Members that did not answer. */
   readonly silent: readonly string[];
 }
 
-/** Which members answer. */
+/** The result of `admin.reachability()`: which members answered our pings, and which did not. */
 export interface Reachability {
   /** The round trips of the members that answered, by name, in ms. */
   readonly answered: ReadonlyMap<string, number>;
@@ -185,8 +185,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * The suspicions of the last hour on this node, at most 128, the latest first: why members were declared
-   * dead.
+   * Returns this node's reports on the suspicions of the last hour, which show why members were declared dead. There
+   * are at most 128, the latest first.
    */
   suspicions(): Promise<readonly SuspicionReport[]> {
     return this.#call('suspicions');

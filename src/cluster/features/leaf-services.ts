@@ -11,8 +11,8 @@ export const LEAF_SERVICES_MAX = 16;
 /** Maximum number of services of all leaves together. It leaves room for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /**
- * The pattern that a leaf's service names must match. hearsay's agent is the only one that may announce other names,
- * because it serves programs written for Consul, which use names outside this pattern.
+ * The pattern that a leaf's service names must match. Only hearsay's agent may announce names outside this pattern,
+ * because programs written for Consul use such names.
  */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 

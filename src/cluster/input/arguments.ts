@@ -18,7 +18,7 @@ const MS_MAX = 2 ** 31 - 1;
 /** Default capacity of events(). */
 const EVENT_BUFFER_DEFAULT = 1024;
 
-/** The bytes of a message or of metadata. */
+/** Validates a message or metadata, and returns it as bytes. */
 export function dataArgument(field: string, data: unknown): Uint8Array {
   const problem = dataProblem(field, data);
   if (problem !== undefined) throw invalidArgument(problem);
@@ -56,7 +56,7 @@ export function targetArgument(field: string, target: unknown): string {
   return name;
 }
 
-/** Names of members. */
+/** Validates a list of targets, and returns the name or address of each (see targetArgument()). */
 export function targetsArgument(field: string, targets: unknown): string[] {
   if (!Array.isArray(targets)) throw invalidArgument(invalidValue(field, targets, 'an array of members or names'));
   return targets.map((target, i) => targetArgument(`${field}[${i}]`, target));
@@ -67,7 +67,7 @@ export function functionArgument<T>(field: string, value: T): T {
   throw invalidArgument(invalidValue(field, value, 'a function, or undefined'));
 }
 
-/** A list with at least one seed. */
+/** Validates a list of seeds, which must not be empty, and returns a copy. */
 export function seedsArgument(seeds: unknown): readonly string[] {
   const problems = seedProblems(seeds);
   if (Array.isArray(seeds) && seeds.length === 0)
@@ -76,7 +76,7 @@ export function seedsArgument(seeds: unknown): readonly string[] {
   return [...(seeds as string[])];
 }
 
-/** A duration, ms. */
+/** Validates a duration in whole ms. Returns `fallback` when the value is undefined. */
 export function msArgument(field: string, value: unknown, fallback: number): number {
   if (value === undefined) return fallback;
   if (isIntegerWithin(value, 0, MS_MAX)) return value;
@@ -93,7 +93,7 @@ export function signalArgument(field: string, signal: unknown): AbortSignal | un
   throw invalidArgument(invalidValue(field, signal, 'an AbortSignal'));
 }
 
-/** Options of events(). */
+/** Validates the options of events(). */
 export function eventsArguments(options: unknown): {
   readonly signal: AbortSignal | undefined;
   readonly capacity: number;

@@ -6,7 +6,7 @@ import type { LeafRequest, LeafService } from './request.ts';
 /** How long register() waits for a core member, ms. */
 const ACCEPT_MS = 10_000;
 
-/** Asks one core member, named by its session. Rejects with ERR_TIMEOUT when it does not answer. */
+/** Sends a request to the core member with the session id `core`. Rejects with ERR_TIMEOUT if it does not answer. */
 type AskCore = (core: number, request: LeafRequest) => Promise<unknown>;
 
 /** What one core member knows of a service. */
@@ -30,9 +30,9 @@ export class LeafRegistration implements AsyncDisposable {
   #status: ServiceStatus = 'passing';
   #reason = '';
   #isClosed = false;
-  /** The version of the state that core members must know. */
+  /** Incremented at each change of this registration. A core member with a lower `sentVersion` needs an update. */
   #version = 1;
-  /** Why the last core member refused it. */
+  /** The latest error with which a core member refused the service, or the timeout from giveUp(). */
   #problem: unknown;
   #waiting: (() => void)[] = [];
 
@@ -59,8 +59,8 @@ export class LeafRegistration implements AsyncDisposable {
   }
 
   /**
-   * Asks callers to make no more calls, and resolves when all of them know. Afterwards close the server, then
-   * the registration.
+   * Asks the service's callers to stop calling this instance, and resolves when all of them have been told. Afterwards,
+   * close your server first, and then this registration.
    */
   async drain(): Promise<void> {
     if (this.#status === 'draining' || this.#isClosed) return;

@@ -200,12 +200,12 @@ export class JsInterner implements Interner {
     return this.#u8.subarray(offset, offset + this.lengthOf(id));
   }
 
-  /** Absolute offset in `u8` of the bytes of an id; 0 when the id is not in use. */
+  /** Absolute offset in `u8` of the string with this id; 0 when the id is not in use. */
   offsetOf(id: number): number {
     return this.#isUsed(id) ? this.#heapOffset + (this.#u32[this.#entries + (id - 1) * STRIDE + OFFSET] as number) : 0;
   }
 
-  /** Length of the bytes of an id; 0 when the id is not in use. */
+  /** Length in bytes of the string with this id; 0 when the id is not in use. */
   lengthOf(id: number): number {
     return this.#isUsed(id) ? (this.#u32[this.#entries + (id - 1) * STRIDE + LENGTH] as number) : 0;
   }

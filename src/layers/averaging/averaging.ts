@@ -25,7 +25,7 @@ interface Averaging {
   readonly id: Uint8Array;
   value: number;
   cycles: number;
-  /** The callback for the result, if this node has started the averaging. It is undefined if another member has. */
+  /** Receives the result. It is set only if this node, and not another member, has started the averaging. */
   readonly answer: ((result: number | Error) => void) | undefined;
 }
 
@@ -118,7 +118,7 @@ class Averagings implements Layer {
     if (one === undefined) return;
     if (kind === AVERAGE_KIND.answer) one.value -= value;
     else if (one.answer !== undefined) {
-      // Fail the run. A member that refuses does not take part, so the estimate would be too low.
+      // A member has refused to take part in our averaging. The estimate would be too low, so fail instead.
       this.#running.delete(key);
       one.answer(new Error('other members are averaging already; try again in a minute'));
     }

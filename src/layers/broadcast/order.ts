@@ -60,7 +60,7 @@ export class OrderedReceiver {
   readonly #isAroundJoin: (sentMs: number) => boolean;
   #bytes = 0;
 
-  /** `isAroundJoin` returns whether a sender may not yet have known this member at the given time. */
+  /** `isAroundJoin` returns true if `sentMs` is so close to our join that the sender may not have known us yet. */
   constructor(isAroundJoin: (sentMs: number) => boolean = () => false) {
     this.#isAroundJoin = isAroundJoin;
   }
@@ -116,7 +116,7 @@ export class OrderedReceiver {
     return true;
   }
 
-  /** Gives up messages that did not arrive. */
+  /** Delivers the messages whose wait has timed out, and skips their missing predecessors. */
   tick(nowMs: number): void {
     while (this.dueMs <= nowMs) this.#stopWaitingForOldest();
   }
@@ -132,7 +132,7 @@ export class OrderedReceiver {
     if (next !== undefined) this.#stopWaiting(next);
   }
 
-  /** Passes on a message, after all waiting earlier messages of the same sender. */
+  /** Delivers `one` without waiting for missing messages. Its sender's earlier waiting messages are delivered first. */
   #stopWaiting(one: Waiting): void {
     while (this.#waiting.has(one)) {
       let first = one;

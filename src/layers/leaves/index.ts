@@ -34,7 +34,7 @@ const REQUESTS_MAX = 1024;
 const FIND_TIMEOUT = 'ERR_TIMEOUT find: the member that stores the location of this leaf has not replied in time';
 
 export interface LeavesOptions {
-  /** Random bytes that nobody else knows. */
+  /** A random HMAC key that only this member knows. */
   readonly secret: Uint8Array;
 }
 
@@ -203,14 +203,14 @@ class Leaves implements Layer {
 
   /** Passes a request on to the program. */
   #ask(leaf: AttachedLeaf, requestId: number, text: Uint8Array): void {
-    // The oldest request is evicted, and counted.
+    // If the map is full, set() below evicts the oldest request. Count that request as refused.
     if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
     this.#port.emit(encodeRequestEvent(number, text), { name: leaf.name, address: leaf.address.address });
   }
 
-  /** Returns undefined when the request is no longer known. */
+  /** Returns the leaf that sent this request, or undefined when the request is no longer known. */
   #askerOf(requestId: number): Asker | undefined {
     const leaf = this.#requests.get(requestId)?.leaf;
     return leaf && { session: leaf.session, name: leaf.name, host: socketHost(leaf.address.address.ip) };
@@ -230,8 +230,8 @@ class Leaves implements Layer {
   }
 
   /**
-   * The core members of a leaf. An empty list means that there is no such leaf, and undefined that the member with its
-   * directory entry has not replied.
+   * Looks up the core members to which a leaf is attached. `done` gets an empty list if there is no such leaf, and
+   * undefined if the member that stores the leaf's directory entry has not replied.
    */
   #find(nowMs: number, name: string, done: (cores: string[] | undefined) => void): void {
     this.#calls.ask(nowMs, this.#directory.owner(nowMs, name), SUBJECT.find, [textField(name)], (answer) => {

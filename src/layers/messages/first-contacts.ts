@@ -14,7 +14,7 @@ export class FirstContacts {
   #waiting: { readonly member: MemberRef; readonly endMs: number; readonly done: () => void }[] = [];
   dueMs: number | undefined;
 
-  /** Calls `done` when the member knows our clock, or when it does not ask for it in time. */
+  /** Calls `done` once the member has asked for our clock, or after WAIT_MS if it does not ask. */
   wait(nowMs: number, member: MemberRef, done: () => void): void {
     if (this.#known.has(member)) {
       done();

@@ -8,18 +8,17 @@ import { OUTCOME } from './requests.ts';
 
 /** What a member can be asked to do with its keys. The first three are the steps of a rotation, in order. */
 export const KEY_STEP = {
-  /** Accept this key too. The first three steps are each followed by the key. */
+  /** Add a key to the keyring. In `add`, `use` and `keep`, the key's bytes follow the step's code. */
   add: 0,
-  /** Encrypt with it. */
+  /** Make the given key the primary key, which encrypts outgoing messages. */
   use: 1,
-  /** Forget all other keys. */
+  /** Keep the given key, and remove all others. */
   keep: 2,
-  /** Forget the key with the fingerprint that follows. */
+  /** Remove one key. Its fingerprint follows the step's code. */
   remove: 3,
   /**
-   * Asks for the fingerprints of all keys, the primary first. If the request has a byte 1 after this step, the answer
-   * also lists the failed members. It then continues with an all-zero fingerprint as a separator, and their names, each
-   * with its length (u16) in front.
+   * Asks for the fingerprints of all keys, the primary first. If the request's second byte is 1, the answer also lists
+   * the failed members: first an all-zero fingerprint as a separator, then each name, preceded by its length (u16).
    */
   list: 4,
 } as const;
@@ -29,9 +28,7 @@ export const KEY_STEP = {
  */
 export const ROTATION_MS = 30_000;
 
-/**
- * The maximum number of failed members that are remembered, for how long (ms), and how many of them an answer names.
- */
+/** We remember at most FAILED_MAX failed members, each for FAILED_MS. An answer names at most NAMED_MAX of them. */
 const FAILED_MAX = 1024;
 const FAILED_MS = 24 * 3600 * 1000;
 const NAMED_MAX = 16;
@@ -56,7 +53,7 @@ export class KeySteps {
   readonly #access: KeyAccess;
   #key: Uint8Array | undefined;
   #untilMs = 0;
-  /** The failure times of members that have neither returned nor been given up, the oldest first. */
+  /** When each failed member was declared dead, by name, the oldest first. Any later change of it removes the entry. */
   readonly #failedMs = new BoundedMap<string, number>(FAILED_MAX);
   /** True when the program saves the keys. It then answers a key change itself, after it has saved them. */
   isSavedByProgram = false;
@@ -75,7 +72,10 @@ export class KeySteps {
     this.#failedMs.set(name, nowMs);
   }
 
-  /** Does a step and returns the answer; undefined when the program will answer instead. */
+  /**
+   * Performs the KEY_STEP in `data` and returns the answer. Returns undefined when the program will answer instead (see
+   * `isSavedByProgram`).
+   */
   handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
     const { keyring } = this.#access;
     if (keyring === undefined || !isFullyEncrypted(this.#access))

@@ -34,8 +34,8 @@ export interface EngineStats {
   /** Bytes of the datagrams sent. */
   bytesSent: number;
   /**
-   * Counts dropped datagrams and stream bodies by the name of the reason (REJECT). The reason `collision` counts single
-   * records instead.
+   * Dropped datagrams and stream bodies, counted by the name of the reason (see REJECT). The exception is `collision`,
+   * which counts individual records within messages.
    */
   readonly rejected: Record<string, number>;
   /**
@@ -70,13 +70,13 @@ export interface EngineStats {
   /** Periodic work that was skipped because timers were late. */
   ticksShed: number;
   /**
-   * Dead declarations that were postponed once because a timer was late: this process was paused (protocol
-   * §12.3).
+   * Times that this node postponed its verdict on an unresponsive member, for example because a late timer showed that
+   * this process itself had been paused (protocol §12.3).
    */
   verdictsDeferred: number;
   /** Nacks from members that probed for this node and got no ack. */
   nacksReceived: number;
-  /** Nacks to members for which this node could not get an ack. */
+  /** Nacks sent: this node probed a target on behalf of another member, and got no ack. */
   nacksSent: number;
   /** Requests from other members for an indirect probe. */
   relaysAsked: number;
@@ -128,7 +128,7 @@ export interface EngineStats {
   repairs: number;
   /** Dead or left members that were removed from the member table. */
   membersReaped: number;
-  /** Records that a filter has refused. */
+  /** Alive records that the alive filter has refused. */
   refusedByAliveFilter: number;
   /** Packets, streams and members from outside `allowedCidrs`. */
   refusedByCidr: number;
@@ -149,7 +149,7 @@ export interface EngineStats {
   broadcastsTransmitted: number;
   /** Broadcasts of programs that arrived, duplicates included. */
   rumorsReceived: number;
-  /** Rumors that were known already. */
+  /** Those among `rumorsReceived` that this node had already seen. */
   rumorsDuplicate: number;
   /** Probes of the successor on the ring. */
   ringProbesSent: number;
@@ -171,11 +171,11 @@ export interface EngineStats {
   layerMessagesRefused: number;
   /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;
-  /** @deprecated The messages of estimate() among `layerMessagesReceived`. */
+  /** @deprecated The part of `layerMessagesReceived` that belongs to estimate(). */
   averagesReceived: number;
-  /** @deprecated The messages of estimate() among `layerMessagesRefused`. */
+  /** @deprecated The part of `layerMessagesRefused` that belongs to estimate(). */
   averagesRefused: number;
-  /** @deprecated The messages of maps among `layerMessagesReceived`. */
+  /** @deprecated The part of `layerMessagesReceived` that belongs to maps. */
   stateMessagesReceived: number;
   /** @deprecated Always 0: a full inbox is processed at once, so it never causes a datagram to be dropped. */
   inboxFull: number;

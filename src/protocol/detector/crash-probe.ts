@@ -51,12 +51,12 @@ export class CrashProbe extends Ping<ProbeParts> {
     const { slot, incarnation } = this;
     const isOver = nowMs >= this.endMs;
     const stepMs = crashStepMs(context.config, context.farthest.allowanceMs(slot), PINGS);
-    // If our timer was late, an ack may have arrived that we have not read yet.
+    // Conclude nothing if our timer was more than one step late: an ack may have arrived that we have not read yet.
     const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
     if (!this.isCurrent(STATUS.suspect)) this.end('outdated');
     else if (isOver && !hasCrashed) this.end('timeout');
-    // Unless the time is over, declare the crash only after the majority poll (if any) is won. Without a majority,
-    // every member would have to check the declaration.
+    // Before declaring the crash, wait until the poll (if any) shows that we reach a majority of the cluster, or until
+    // the time is over. Without that majority, every member would have to verify our declaration.
     else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
       this.end('refusals');
       const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);

@@ -23,7 +23,10 @@ export class WatchTargets {
     this.#ring = ring;
   }
 
-  /** Call this when this member's machine has closed our watch connection, and has refused a new one. */
+  /**
+   * Starts a crash probe. Call this when the host of the member in `slot` has closed our watch connection, and has
+   * refused a new one.
+   */
   onRefused(slot: number): void {
     // We keep only one watch connection at a time, so a crash probe that an earlier refusal started is outdated.
     for (const probe of this.#parts.investigations.all('crashProbe')) probe.end('outdated');
@@ -38,8 +41,8 @@ export class WatchTargets {
   }
 
   /**
-   * The payload of our ack to a ping over a stream. A ping with the sequence number of a heartbeat opens a watch
-   * connection.
+   * Returns the payload of our ack to a ping over a stream. A ping with the sequence number HEARTBEAT opens a watch
+   * connection. Its ack carries both endpoints as we see them, so that the other side can detect a proxy or a NAT.
    */
   readonly ackPayload = (seqNo: number, from: Address, local: Address | undefined): Uint8Array | null =>
     local && this.#parts.context.self.isFast && seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;

@@ -22,7 +22,7 @@ type Encode = (out: Uint8Array, at: number) => number;
 export class DirectUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  /** How many more warnings may be sent in this turn. */
+  /** How many more direct updates (warnings) the datagrams of this turn may trigger. */
   #warningsLeft = 0;
 
   constructor(context: Context, outbox: Outbox) {
@@ -47,7 +47,7 @@ export class DirectUpdates {
     this.#warningsLeft = ANSWERS_MAX;
   }
 
-  /** True when the datagrams of this turn may cause one more warning. */
+  /** Uses up one unit of this turn's budget for direct updates (see allowWarnings()). Returns false if none is left. */
   mayWarn(): boolean {
     if (this.#warningsLeft === 0) return false;
     this.#warningsLeft--;
@@ -76,15 +76,15 @@ export class DirectUpdates {
     this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
   }
 
-  /** Sends a member our state of another one. */
+  /** Sends the member in `slot` an alive message about the member in `other`, encoded from our table. */
   sendStateOf(slot: number, other: number): void {
     this.#notify(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));
   }
 
   /**
-   * Sends each disputed member of another zone our row about it, so that it can refute the row (protocol §19.22). A
-   * member is disputed when we have received two versions of its metadata at one incarnation (ROW_FLAG.disputed). A
-   * disputed member in our own zone gets its row with our next ping instead.
+   * Resolves conflicting metadata of members in other zones (protocol §19.22). If we have received two versions of a
+   * member's metadata at one incarnation (ROW_FLAG.disputed), we send that member our version, so that it can refute
+   * it. A member in our own zone gets our version with our next ping instead.
    */
   askRemoteZones(): void {
     const { members, scope } = this.#context;

@@ -66,7 +66,7 @@ export class AddressValidation {
   readonly #sequences: Sequences;
   readonly #record = new RecordView();
   readonly #engine = ++engines;
-  /** Newcomers by the number of our ping, and by their addresses. */
+  /** The newcomers being validated, indexed by our ping's sequence number (#asked) and by address (#addresses). */
   readonly #asked = new Map<number, Candidate>();
   readonly #addresses = new Map<string, Candidate>();
   /** The number of datagrams from unknown senders since we last searched the table for a sender. */
@@ -98,8 +98,9 @@ export class AddressValidation {
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isUnvalidated(record)) continue;
-      // Do not ping newcomers during a join burst: most senders are new as well, and a join list will announce them
-      // all. A known member that returns at another address is still pinged, because no list announces it.
+      // While very many members join at once (a join burst), do not ping newcomers. Most senders are new as well, and
+      // all newcomers will later be announced together in a list. That list omits a known member that returns at
+      // another address, so such a member is still pinged.
       const isListed = isBurst && members.find(record.name) < 0;
       isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);
       // The datagram announces a newcomer, so search the table for its sender now, regardless of the rate limit in

@@ -19,7 +19,7 @@ const ATTEMPTS = 3;
  * than the member that reported it, and would ignore our updates without the margin.
  */
 const LATER_INCARNATIONS = 8;
-/** If another live process has kept our name and is reported again, we probe it again only after this delay, ms. */
+/** After another live process has answered under our name, we wait at least this long before probing again, ms. */
 const ASK_AGAIN_MS = 30_000;
 
 /** The state of a claim. */
@@ -116,7 +116,7 @@ export class NameClaim implements Waiting {
     return this.#stage !== STAGE.settled && this.#stage !== STAGE.taken;
   }
 
-  /** Somebody answered at the other address. */
+  /** Called when our ping to the other address is answered: a live process there uses our name, and keeps it. */
   onAck(nowMs: number): void {
     if (this.#stage !== STAGE.asking) return;
     this.#answeredMs = nowMs;
@@ -128,7 +128,7 @@ export class NameClaim implements Waiting {
   }
 
   onNack(): void {
-    // A member that we asked got no answer either. That alone proves nothing.
+    // An indirect prober got no answer from the other address either. One nack proves nothing, so ignore it.
   }
 
   /** Our own ping came back to us, so the other address is also ours. */
@@ -136,7 +136,7 @@ export class NameClaim implements Waiting {
     if (this.#stage === STAGE.asking) this.#end(nowMs);
   }
 
-  /** The time for an answer, or for the update to spread, is over. */
+  /** Called when a ping has timed out, or when our announcement about the previous process has had time to spread. */
   onTimer(nowMs: number, token: number): void {
     if (token !== this.#token) return;
     if (this.#stage === STAGE.ending) {

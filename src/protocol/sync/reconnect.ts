@@ -13,8 +13,8 @@ import type { PushPull } from './push-pull.ts';
  */
 export const RECALL_MS = 1000;
 /**
- * Only one join runs at a time, but after this long, ms, another may start anyway. The first one may be stuck, because
- * the network has failed again.
+ * How long a running join blocks the start of another one, ms. The limit is needed because a join may get stuck when
+ * the network fails again.
  */
 const JOIN_MS = 1000;
 

@@ -45,8 +45,8 @@ export class StateDraft {
   #nodes = 0;
 
   /**
-   * `userState` returns the state of the application. If `batch` is given, the members of that join burst are left out,
-   * and the message announces that a join list will follow.
+   * `userState` returns the state of the application. `batch` describes members that are joining together in a burst.
+   * They are left out, and the message's header announces that they will follow in a separate list.
    */
   constructor(
     table: MemberTable,
@@ -126,8 +126,8 @@ export class StateDraft {
     if (need > this.#bytesMax) return false;
     const done = Math.min(top, this.#slot + SLOTS_PER_TURN);
     const all = done === top ? need : Math.ceil((need / done) * top * SPARE);
-    // A large buffer gets the largest size at once. Copying it later would stall the engine, and memory that is never
-    // written costs nothing.
+    // If the estimate is large, allocate the maximum size right away. Growing a large buffer later would need a copy
+    // that stalls the engine, whereas memory that is never written costs nothing.
     const bytes = all > 2 * COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
     this.#resize(bytes + this.#ownUserState.length);
     return true;

@@ -1,4 +1,4 @@
-// Named access to the arenas of the digest and the delta encoder.
+// Helpers that read and write fields in the memory (arenas) of the Digest and Delta kernels.
 import type { Delta, Digest } from '../../kernels/contract.ts';
 import { DELTA, DIGEST, HEADER } from '../../kernels/layout.ts';
 
@@ -13,7 +13,7 @@ export function digestSummary({ u32 }: Digest): { items: number; sumLow: number;
   return { items: u32[HEADER.live >>> 2] as number, sumLow: u32[sum] as number, sumHigh: u32[sum + 1] as number };
 }
 
-/** Stages name hashes for match(), from position `at`. */
+/** Copies name hashes into the digest's input for match(), starting at index `at`. */
 export function setNames({ u32, namesOffset }: Digest, names: Uint32Array, at: number): void {
   u32.set(names, (namesOffset >>> 2) + at);
 }
@@ -28,7 +28,7 @@ export function unmatchedNames({ u32, namesOffset }: Digest): Uint32Array {
   return u32.slice(namesOffset >>> 2, (namesOffset >>> 2) + (u32[DIGEST.unmatched >>> 2] as number));
 }
 
-/** Stages the rows for encode(). */
+/** Sets the input of Delta.encode(): the slots of the rows to encode, and whether to include their start times. */
 export function selectRows({ u32, slotsOffset }: Delta, slots: Uint32Array, withStarts: boolean): void {
   u32.set(slots, slotsOffset >>> 2);
   u32[DELTA.writesStarts >>> 2] = withStarts ? 1 : 0;

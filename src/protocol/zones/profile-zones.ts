@@ -6,9 +6,10 @@ import { keep } from '../table/interned.ts';
 import type { TableView } from '../table/table-view.ts';
 
 /**
- * Caches the zone tags of profiles, by id. Engines that share their profiles share this cache, so a member's metadata
- * is decoded once per thread. An id is reused after its profile is gone, so each call compares the profile's hash,
- * whose seed is secret.
+ * Caches the decoded zone tags by profile id. A profile is the interned record that holds a member's address and
+ * metadata. Engines that share their profiles also share this cache, so metadata is decoded once per thread. Ids are
+ * reused, so each lookup checks that the profile's hash is unchanged. The hash's seed is secret, which prevents
+ * deliberate collisions.
  */
 export class ProfileZones {
   static readonly #all = new WeakMap<Interner, ProfileZones>();

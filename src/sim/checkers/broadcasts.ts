@@ -25,7 +25,7 @@ export class BroadcastChecker implements Checker {
     this.#heard.add(key);
   }
 
-  /** One member broadcasts. All others must receive the message, and the sender must learn that. */
+  /** Makes one member broadcast. Throws unless all others receive the message and the sender's report counts them. */
   reachAll(simulation: Simulation): void {
     const [from, ...others] = simulation.up;
     if (from === undefined) return;

@@ -17,7 +17,7 @@ interface Counts {
 
 /** A count may be this many standard deviations above its mean. */
 const SIGMAS = 4;
-/** Additional tolerance, for means below one. */
+/** A count may exceed that bound by this much. It matters when the mean is below 1, where SIGMAS allows too little. */
 const SLACK = 3;
 
 /**
@@ -41,7 +41,7 @@ export class SuspicionChecker implements Checker {
     throw new Error(`${this.name}: at ${nowMs} ms ${node.name} declared ${event.member.name} dead, whose process runs`);
   }
 
-  /** `loss` is the share of lost packets. */
+  /** Ends the check, and throws if a count is too high. `loss` is the share of packets that the network drops. */
   end(simulation: Simulation, loss: number): void {
     const before = this.#before;
     if (before === undefined) throw new Error('hearsay: begin() comes first');

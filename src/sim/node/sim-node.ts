@@ -81,7 +81,7 @@ export class SimNode {
   isProxied = false;
   /** @internal The number of active faults that make the node's address refuse streams. */
   refusals = 0;
-  /** @internal Random choices of its driver. */
+  /** @internal The random generator for the node's attempts to rejoin. */
   readonly luck: Prng;
   /** Events of the engine in the current process. */
   events: GossipEvent[] = [];
@@ -153,7 +153,7 @@ export class SimNode {
     return Math.floor(this.clockMs(nowMs));
   }
 
-  /** @internal The same with fractions. */
+  /** @internal Like localMs(), but not rounded down to whole ms. */
   clockMs(nowMs: number): number {
     return (nowMs - this.#bornMs) * this.#rate;
   }
@@ -166,7 +166,7 @@ export class SimNode {
     return WALL_EPOCH_MS + Math.floor(nowMs * this.#rate) + this.clockErrorMs;
   }
 
-  /** @internal Virtual ms per ms of its clock. */
+  /** @internal How many ms of virtual time pass while this node's clock advances by 1 ms. */
   get msPerTick(): number {
     return 1 / this.#rate;
   }

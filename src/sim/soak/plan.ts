@@ -2,8 +2,8 @@ import type { MapOptions } from '../../state/map-options.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * A soak test shortens the intervals of its maps. A run of 80 s then covers 80 rounds of the tombstone collector, 13
- * owner TTLs, and four retention periods of dormant tombstones. By default, one such period is a week.
+ * A soak test shortens the intervals of its maps, so that an 80 s run covers many of each: 80 rounds of tombstone
+ * collection, 13 owner TTLs, and 4 retention periods. (The default retention period for tombstones is a week.)
  */
 export const COLLECTOR_MS = 1000;
 export const OWNER_TTL_MS = 6000;
@@ -16,7 +16,7 @@ export interface SoakPlan {
   readonly durationMs: number;
   readonly members: number;
   readonly zones: number;
-  /** Some members run the profile `lan`, and need gossip. */
+  /** True when some members use the slower tuning profile `lan`, and so depend on gossip. */
   readonly hasSlowMembers: boolean;
   /** The most that a member's clock is ahead, ms. */
   readonly skewMs: number;
@@ -29,9 +29,9 @@ export interface SoakPlan {
   readonly deployMs: number;
   readonly hasCrashes: boolean;
   readonly isLimited: boolean;
-  /** TTLs of sessions, which have unique keys; none without sessions. */
+  /** TTLs of the `session-*` entries that the workload writes, each under a new key. Empty if it writes none. */
   readonly sessionTtlsMs: readonly number[];
-  /** A listener writes all leases again when one expires. */
+  /** True when each replica has a listener that rewrites all its lease entries when the first of them expires. */
   readonly hasWritingListener: boolean;
   readonly hasRegistry: boolean;
   /**

@@ -8,16 +8,16 @@ import { play, type TrialOptions, type TrialReport } from './play.ts';
 
 /** The CPU budget per member before and after the overload, as a multiple of CORES_PER_MEMBER. */
 const HEADROOM = 10;
-/** The share that a member gets when 10,000 members run on two cores. */
+/** The fraction of a core that each member gets when 10,000 members run on two cores. */
 const CORES_PER_MEMBER = 2 / 10_000;
 const SETTLE_MS = 12_000;
 const IDLE_MS = 4000;
 /** The cluster must agree and be idle this soon after it has got its CPU back. */
 const RECOVERY_MS = 10_000;
 /**
- * The most packets per member and second at which a cluster counts as idle. It allows for four heartbeats, for one ping
- * and its ack per period, and for some pings to dead members. Idle members do ping less often than that, but only after
- * a while without disturbance, so the limit does not rely on it.
+ * A cluster counts as idle up to this many packets per member and second. That covers four heartbeats, one ping and its
+ * ack per period, and some pings to dead members. Members ping less often after a quiet while, but this limit does not
+ * assume that.
  */
 const IDLE_PACKETS_MAX = 8;
 

@@ -6,7 +6,7 @@ import { ShardRun } from '../chaos/shards/run.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
-/** Maximum number of hosts at once, and a quorum above half of them. */
+/** The maximum number of hosts that run at once. QUORUM is a majority of that number. */
 const HOSTS_MAX = 5;
 const QUORUM = 3;
 const EPISODES = 2;
@@ -66,7 +66,7 @@ function zoneOf(host: string, zones: number): string | undefined {
   return zones > 0 ? `z${Number(host.slice(1)) % zones}` : undefined;
 }
 
-/** One to five hosts of shards under faults. Seeds 1, 5, 9 and so on have default options. */
+/** Runs one to five shard hosts, and injects faults. Seeds 1, 5, 9 and so on use the default shard options. */
 export async function runShardTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const { setup, hosts, zones, episodes } = drawPlan(seed);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);

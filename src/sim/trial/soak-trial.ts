@@ -11,7 +11,7 @@ interface SoakTrialOptions extends TrialOptions {
   readonly isMixed?: boolean;
 }
 
-/** Maps and the registry in ordinary use for a long time, without packet loss. Each seed draws its own mix. */
+/** Runs a long, ordinary workload on maps and the registry, without packet loss. The seed determines the workload. */
 export async function runSoakTrial(seed: number, options: SoakTrialOptions = {}): Promise<TrialReport> {
   const random = new Prng(seed ^ 0x73_6f_61_6b);
   const plan = drawPlan(random, options.isMixed ?? false);

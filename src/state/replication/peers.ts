@@ -1,7 +1,7 @@
 import { STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
 
-/** A member, as maps see it. */
+/** What the replication of maps knows about another member. */
 export interface Peer {
   readonly name: string;
   readonly isLive: boolean;
@@ -19,7 +19,10 @@ export interface Peer {
    * record is noticed and repaired. Each record therefore has to be sent to this member only once.
    */
   readonly isRepaired?: boolean;
-  /** True when the member announces which maps it has, and can tell us when owners have ended. */
+  /**
+   * True when the member announces which maps it has open. Such a member can also be asked when the processes that own
+   * records have ended.
+   */
   readonly announces?: boolean;
   /** The start of its process by its own clock, ms since 1970; 0 when it is unknown. */
   readonly startedMs?: number;
@@ -51,9 +54,9 @@ export interface MemberSource {
 export class PeerTracker {
   readonly #source: MemberSource;
   readonly #known: ReadonlyMap<string, Peer>;
-  /** Peers that are not live, the one that was checked longest ago first. */
+  /** The names of the dead or left peers, least recently checked first. */
   readonly #gone = new Set<string>();
-  /** Members from which we have seen a record, but no announcement of maps yet. Each maps to its start time. */
+  /** Members that have written a record but not yet announced their maps: the start time of each, by name. */
   readonly #writers = new Map<string, number>();
   /**
    * The members that have changed, by name. A value of undefined means that the member has to be read from the table.

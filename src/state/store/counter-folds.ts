@@ -10,11 +10,11 @@ import { KIND } from './record-table.ts';
  * retention time. A counter with fewer such parts keeps them all, so folding can never make its value inexact.
  */
 export const FOLDED_MIN = 32;
-/** The shortest time for which parts are kept, ms, even when `retentionMs` is less. */
+/** Lower bound on how long a counter's per-process records (parts) are kept, ms. It overrides `retentionMs`. */
 const KEPT_MS_MIN = 3_600_000;
 const FOLD_SUFFIX = '.fold';
 
-/** What has been added and subtracted. */
+/** A counter's totals: `up` is the sum of its increments, and `down` the sum of its decrements. */
 export interface Sums {
   readonly up: number;
   readonly down: number;
@@ -25,7 +25,7 @@ interface Fold extends Sums {
   readonly untilMs: number;
   /** How many times `untilMs` had to be moved back because the clocks went back. */
   readonly resets: number;
-  /** The key of its record, as latin1. */
+  /** The key of the record that stores this fold, as latin1. */
   readonly key: string;
 }
 
@@ -41,7 +41,7 @@ export class CounterFolds {
   readonly keptMs: number;
   /** The fold that is in effect for each counter, by the counter's name as latin1. */
   readonly #folds = new Map<string, Fold>();
-  /** The key of the part that we add to, also by the counter's name. */
+  /** The key of the record (part) that holds this process's increments, by the counter's name as latin1. */
   readonly #ownKeys = new Map<string, Uint8Array>();
 
   constructor(store: OwnRecords, retentionMs: number) {
@@ -50,8 +50,8 @@ export class CounterFolds {
   }
 
   /**
-   * Returns the key of the part to which we add next. We switch to a new part long before any member may fold the old
-   * one.
+   * Returns the key of the record (part) for our next increment of this counter. If our part has not been written for
+   * half of `keptMs`, we start a new one, so that we never write to a part that another member may be folding.
    */
   ownKey(name: Uint8Array): Uint8Array {
     const store = this.#store;
@@ -73,7 +73,10 @@ export class CounterFolds {
     return entry.timeMs <= fold.untilMs && this.#isPlausible(fold);
   }
 
-  /** Notes that a record of a counter was stored. Returns the slots of the records that it replaces. */
+  /**
+   * Call this when a record of a counter was stored. If it is a fold, returns the slots of the records that the fold
+   * makes redundant.
+   */
   note(entry: StateEntry, { group, rest }: RecordKey): number[] {
     const fold = foldOf(entry, rest);
     if (fold === undefined) return [];
@@ -120,12 +123,12 @@ export class CounterFolds {
   }
 }
 
-/** The writer to which a part of a counter belongs. */
+/** Extracts the writer's id from the key of a counter's record. `rest` is the key after the counter's name. */
 export function writerOfPart(rest: Uint8Array): string {
   return textOf(rest).replace(/\.[0-9a-z]+$/, '');
 }
 
-/** The payload of a part. A fold has two more numbers. */
+/** Encodes the sums as the payload of a counter's record. For a fold, `more` is its `untilMs` and `resets`. */
 export function writeSums({ up, down }: Sums, ...more: readonly number[]): Uint8Array {
   const out = new MessageWriter(32);
   for (const number of [up, down, ...more]) out.varint(Math.min(Number.MAX_SAFE_INTEGER, number));
