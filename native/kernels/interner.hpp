@@ -183,7 +183,7 @@ class Interner {
     return {heap_base_ + entries_[id - 1].offset, entries_[id - 1].length};
   }
 
-  /// hash_of() the bytes of an id; 0 when it is not in use.
+  /// Returns the stored hash_of() value of an id's bytes, or 0 when the id is not in use.
   uint32_t hash(uint32_t id) const { return is_used(id) ? entries_[id - 1].hash : 0; }
 
   /// Sets the key of hash64(). Hashes that were calculated with another key become invalid.

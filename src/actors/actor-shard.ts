@@ -19,28 +19,28 @@ import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request }
  */
 const ALARM_GRACE_MS = 500;
 
-/** What the shards of one host share. */
+/** The dependencies that all ActorShards of one host share. */
 export interface ActorHost extends MethodHost {
   readonly clock: ShardClock;
-  /** Limits the time of methods. */
+  /** Enforces the timeout of method calls. */
   readonly deadline: Deadline;
-  /** An id that no other run of a method in the cluster has. */
+  /** Returns a cluster-wide unique id for one execution of a method. */
   nextRun(): string;
 }
 
-/** The encoded result or refusal. */
+/** The answer to a call: its encoded result or refusal, or REDIRECT when the shard has moved. */
 export type Answer = string | typeof REDIRECT;
 
 /** The unanswered calls of one key. */
 interface Mailbox {
   size: number;
-  /** The run of the method that is executing for this key now. */
+  /** The call that is executing for this key now, if any. */
   run: Run | undefined;
   /** The calls that wait for their turn, the oldest first. A call that is woken with a refusal ends without running. */
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
   /** The answer of the latest call that has succeeded. */
   answer: string | undefined;
-  /** Set while an alarm's handler is running for this key. Calling it ends that run without a change. */
+  /** Set while an alarm's handler is running for this key. Calling it aborts the handler and discards its changes. */
   interrupt?: (() => void) | undefined;
 }
 
@@ -162,7 +162,8 @@ export class ActorShard {
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
-      // The actor's state could not be loaded. Refuse the waiting calls now, or each would wait for its own timeout.
+      // If the actor's state could not be loaded, refuse the queued calls now. Otherwise each would wait for its own
+      // timeout.
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;

@@ -146,6 +146,6 @@ export interface LogLine {
  */
 export interface AgentLog extends Logger {
   recent(level: LogLevel): readonly LogLine[];
-  /** Calls `listener` for each new line; returns a function that ends this. */
+  /** Calls `listener` for each new line at or above `level`. Returns a function that unsubscribes. */
   follow(level: LogLevel, listener: (line: LogLine) => void): () => void;
 }

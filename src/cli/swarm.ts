@@ -39,7 +39,7 @@ export interface SwarmOptions {
   readonly done: (report: TrialReport) => void;
 }
 
-/** Number of waiting trials per thread. */
+/** The number of trials that are submitted to the pool at a time, per thread. */
 const WAITING_PER_THREAD = 4;
 
 /** Runs the trials of many seeds on all CPU cores. Rejects when it is aborted or when a thread fails. */

@@ -2,7 +2,7 @@
 
 const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
-/** 9981 is `9,981`. */
+/** Formats a whole number with thousands separators: `9,981`. */
 export function num(value: number): string {
   return whole.format(value);
 }

@@ -43,15 +43,15 @@ export class AcceptedStream {
   #messages = 0;
   /** Received bytes. */
   #received = 0;
-  /** True when bytes of the message that we wait for have arrived. */
+  /** True once the first bytes of the next incoming message have arrived. */
   #isBegun = false;
-  /** True when the message is complete and we prepare the answer. */
+  /** True while we prepare the answer to a completely received message. */
   #isServing = false;
   /** True when we have nothing more to send, or have given up. */
   #isOver = false;
   /** True when the other side has finished sending. */
   #isHeard = false;
-  /** Number of answers that the system has not taken yet. */
+  /** The number of answers whose write to the socket has not completed yet. */
   #unsent = 0;
   /** The link that has taken over the stream. */
   #link: PeerLink | undefined;
@@ -126,7 +126,10 @@ export class AcceptedStream {
     this.#account.close();
   }
 
-  /** Writes a complete answer, unless it is too long for this receiver. */
+  /**
+   * Sends the engine's answer in the way that its kind requires. A long answer to an unknown sender may be withheld
+   * (see #answerShortly).
+   */
   #choose({ bytes, state, more, isWatch }: StreamAnswer): void {
     if (isWatch && !this.#isHeard && this.#isShort(bytes)) this.#hold(bytes);
     else if (state) {
@@ -154,11 +157,11 @@ export class AcceptedStream {
   }
 
   /**
-   * True when encryption is required, so that the sender has proved that it has a key, or when the sender has a
-   * member's IP address. The address check scans all members.
+   * True when the sender is trusted: either encryption is required, so it must have a key, or its IP address belongs to
+   * a member. The address check scans all members.
    *
-   * Only such senders get a long answer to a delta push-pull, in which a request of a few bytes can ask for all our
-   * rows.
+   * Only trusted senders get a long answer to a delta push-pull, because there a request of a few bytes can ask for our
+   * whole member table.
    */
   #isKnown(): boolean {
     const { engine, turn } = this.#streams;
@@ -212,10 +215,10 @@ export class AcceptedStream {
   /** Called when the other side has sent its last byte, or the stream has failed. */
   #hearEnd(error: Error | undefined): void {
     this.#isHeard = true;
-    // A message that is complete is still answered.
+    // `isWaiting`: we still expected input. It is false if a complete message has arrived, which we still answer.
     const isWaiting = !this.#isOver && !this.#isServing && !this.#reader.isDeferred;
     if (isWaiting && (this.#isBegun || this.#messages === 0)) {
-      // Counts a stream that ended in the middle of a message.
+      // If the stream ended in the middle of a message, count that as a stream error.
       const left = this.#reader.finish();
       if (left.kind === 'error') this.#streams.engine.noteStreamError(left.code, this.#connection.remote);
     }

@@ -8,8 +8,8 @@ import { NO_ANSWER, whyFailed, whyUnreadable } from './stream-problems.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * One exchange that our engine asked for: connects, writes, reads the answer, and continues when the engine
- * says so.
+ * An outgoing stream for one request of our engine. It connects, writes the request and reads the answer. If the engine
+ * has a further message to send or expects one, the exchange continues on the same stream.
  */
 export class OpenedStream {
   readonly #request: StreamRequest;

@@ -6,7 +6,7 @@ import type { Prng } from '../util/prng.ts';
 export interface RejoinPort {
   readonly engine: GossipEngine;
   readonly clock: Pick<Clock, 'now' | 'soon' | 'after'>;
-  /** Calls the engine, then does what it asks for. */
+  /** Runs `step`, which calls the engine, and then processes the engine's output, such as packets to send. */
   turn<T>(step: (nowMs: number) => T): T;
   readonly prng: Prng;
   /** The rejoin interval, ms; 0 = never try to reconnect to seeds or failed members. */

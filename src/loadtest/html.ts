@@ -45,7 +45,7 @@ function differenceList({ differences }: LoadTestReport): string {
   return `<h2>How these nodes differ from a Cluster</h2>\n<ul>${items.join('')}</ul>`;
 }
 
-/** How the run ended, and which live nodes were declared dead. */
+/** Renders the table of the final state: how many members the nodes see, and how many live nodes were declared dead. */
 function ending({ joinMs, start, seen, live, accused, suspicions, refutations }: LoadTestReport): string {
   const joined =
     start === 'join'
@@ -57,7 +57,7 @@ function ending({ joinMs, start, seen, live, accused, suspicions, refutations }:
 <tr><td>suspicions of live nodes, refutations heard</td><td>${count(suspicions)} / ${count(refutations)}</td></tr></table>`;
 }
 
-/** What the run needed from the machine. */
+/** Renders the table of the load on the machine: CPU, memory, event-loop delay, late timers and dropped packets. */
 function machine({ cpu, cpuKernel, rssBytes, loopDelay, lateness, kernelDrops }: LoadTestReport): string {
   return `<table><tr><td>CPU, of one core (the kernel's part)</td><td>${(100 * cpu).toFixed(0)} % (${(100 * cpuKernel).toFixed(0)} %)</td></tr>
 <tr><td>memory</td><td>${(rssBytes / 2 ** 30).toFixed(2)} GiB</td></tr>

@@ -56,12 +56,12 @@ export interface LoadTestReport {
   readonly kernelDrops: number;
   readonly sendDrops: number;
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
-  /** How the nodes differ from a Cluster. Absent in a simulation. */
+  /** Sentences that describe how the test's nodes differ from a real Cluster. Absent in a simulation. */
   readonly differences?: readonly string[];
   readonly lateness: { readonly mean: number; readonly max: number };
-  /** Used share of all processors. */
+  /** The CPU usage of the process, where 1 is one fully used core. */
   readonly cpu: number;
-  /** The kernel's part of it, mostly for sockets. */
+  /** The part of `cpu` that was spent in the operating system's kernel, mostly on sockets. */
   readonly cpuKernel: number;
   readonly rssBytes: number;
   readonly measuredMs: number;
@@ -72,10 +72,12 @@ export interface LoadTestReport {
   readonly overload: readonly string[];
 }
 
-/** How broadcasts have reached all others. */
+/** Delivery statistics of the broadcasts that the nodes sent during the test. */
 export interface BroadcastReport {
   readonly sent: number;
-  /** How many deliveries were expected, how many there were, and how many the senders counted. */
+  /**
+   * Numbers of deliveries: those expected, those that happened, and those that the senders' delivery reports counted.
+   */
   readonly expected: number;
   readonly delivered: number;
   readonly counted: number;
@@ -97,7 +99,7 @@ export interface Spread {
 export const LATE_MS_MAX = 25;
 const DROPS_MAX = 0.001;
 
-/** Data that the threads do not count. */
+/** The fields of a report that do not come from the worker threads' samples. */
 export type Facts = Pick<
   LoadTestReport,
   | 'nodes'
@@ -212,7 +214,7 @@ export function problemOf(report: LoadTestReport): string | undefined {
   return joinMs === undefined && start === 'join' ? 'not all nodes saw all others in time' : undefined;
 }
 
-/** Combines what the nodes of all threads see. */
+/** The minimum, mean and maximum number of members that a node sees, over the nodes of all threads. */
 export function viewOf(samples: readonly Pick<Sample, 'view'>[]): {
   readonly min: number;
   readonly mean: number;

@@ -14,10 +14,7 @@ const EJECT_MS = 10_000;
 
 const PICKS = ['round-robin', 'two-choices', 'nearest'] as const;
 const PROTOCOLS = ['http', 'https'] as const;
-/**
- * Instances count as equally near when their round trip is at most twice the shortest plus half a
- * millisecond.
- */
+/** An instance counts as one of the nearest if its round trip is at most NEAR_FACTOR * the shortest + NEAR_MS. */
 const NEAR_FACTOR = 2;
 const NEAR_MS = 0.5;
 
@@ -40,8 +37,8 @@ export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
 /** Options for the choice of an instance. */
 export interface PickOptions {
   /**
-   * Calls with the same key go to the same instance, on every member of a zone, as long as it exists. Useful
-   * for caches.
+   * Calls with the same key go to the same instance for as long as that instance exists. All members of a zone choose
+   * the same one. Useful for caches.
    */
   readonly key?: string | undefined;
 }
@@ -169,8 +166,8 @@ export class Upstream<M = Meta> {
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     const signals = this.#signals;
     let isOver = false;
-    // The abort signal is created at its first use, so that a caller that never reports the end of a call leaks
-    // nothing.
+    // Create the abort signal only when the caller reads `signal`. Otherwise it would leak for every caller that never
+    // calls ok() or failed().
     let watch: ReturnType<CallSignals['open']> | undefined;
     const finish = (): void => {
       if (isOver) return;
@@ -239,7 +236,7 @@ export class Upstream<M = Meta> {
    * left out too, unless fewer than half of all instances would remain.
    */
   #preferred(all: readonly Instance<M>[], remoteMembers: ReadonlySet<string>): readonly Instance<M>[] {
-    // Calls stay in our zone as long as an instance works there.
+    // Prefer our own zone: if it has passing instances that are not ejected, use only those.
     const local =
       remoteMembers.size === 0
         ? []

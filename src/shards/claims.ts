@@ -19,15 +19,18 @@ const STABLE_MS = 1000;
  * claim, not only the first, so that the lease of a dead host expires before its shards are claimed.
  */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
-/** A claim that could not complete is retried after a random backoff, whose mean doubles in this range, ms. */
+/** The range of the mean backoff before an incomplete claim is retried, ms. The mean doubles with each retry. */
 const BACKOFF_MIN_MS = 20;
 const BACKOFF_MAX_MS = 200;
-/** When a first claim has waited this long to hear from a member, a warning names that member, ms. */
+/**
+ * A host's first claim waits until the other members have said whether they are hosts. After this long, a warning names
+ * a member that has not, ms.
+ */
 const UNINFORMED_WARNING_MS = 10_000;
 /** Margin for timers, which may fire a little early, ms. */
 const TIMER_SLACK_MS = 2;
 
-/** What claims need from their host. */
+/** What the class Claims needs from the host that it runs on. */
 export interface ClaimPort {
   readonly takeoverMs: number;
   readonly lease: Lease;
@@ -36,7 +39,7 @@ export interface ClaimPort {
   mayServe(): boolean;
 }
 
-/** The findings of one round, by host. */
+/** The replies to one round of a survey (see Claims): for each host, what it knows about the shards being claimed. */
 type Round = ReadonlyMap<Host, readonly Finding[]>;
 
 /**
@@ -51,7 +54,7 @@ export class Claims {
    * The ids of the shards to claim: those whose copy here is in doubt, and those that this host should have but lacks.
    */
   readonly wanted = new Set<number>();
-  /** The ids of the shards in the running claim. */
+  /** The ids of the shards that this host is trying to claim right now. */
   readonly #claiming = new Set<number>();
   readonly #context: Context;
   readonly #copies: Copies;
@@ -59,7 +62,9 @@ export class Claims {
   #isRunning = false;
   #isReady = false;
   #uninformedMs: number | undefined;
-  /** The time of the next claim. It applies only while `view` is the current view. */
+  /**
+   * When to retry the claim, and the current backoff. Both are ignored once the hosts have changed and `view` is stale.
+   */
   #retry: { readonly view: View; readonly atMs: number; readonly backoffMs: number } | undefined;
 
   constructor(context: Context, copies: Copies, port: ClaimPort) {
@@ -106,8 +111,8 @@ export class Claims {
     const isDecided = this.#claiming.size === 0 || (await this.#claim(view));
     this.#claiming.clear();
     this.#isRunning = false;
-    // Retry soon while we wait for a silent host's `takeoverMs`. That host may still turn out to have crashed, which
-    // ends the wait early.
+    // While we wait for a silent host's `takeoverMs` to expire, retry after the short backoff instead of RETRY_MS. That
+    // host may turn out to have crashed, which ends the wait early.
     const isWaiting = takeover.untilMs > 0;
     const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs / 2 + prng.below(backoffMs));
     this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, backoffMs };
@@ -161,7 +166,10 @@ export class Claims {
     return presence.generation === 0 ? changedMs + STABLE_MS : 0;
   }
 
-  /** Resolves with false when the claim should be repeated soon. */
+  /**
+   * Claims the shards in #claiming: surveys all hosts twice, then creates or revives the shards that no other host has.
+   * Resolves with false when the claim should be retried soon.
+   */
   async #claim(view: View): Promise<boolean> {
     const context = this.#context;
     const copies = this.#copies;
@@ -193,7 +201,10 @@ export class Claims {
     return !isContended;
   }
 
-  /** Resolves with undefined unless all hosts have replied and agree on who the hosts are. */
+  /**
+   * Asks all other hosts which of the shards in #claiming they have. Resolves with their replies, or with undefined if
+   * a host has not replied or the hosts disagree on the host list.
+   */
   async #survey(view: View, generation: number): Promise<Round | undefined> {
     const context = this.#context;
     const { hosts, port } = context;
@@ -241,7 +252,10 @@ export class Claims {
     return isContended;
   }
 
-  /** Sends a copy in doubt to the host of another copy, which compares the two. */
+  /**
+   * Resolves a conflict: our copy `own` is in doubt (see Claims), and `host` has a copy of the same shard. Normally
+   * this schedules a handoff of `own` to that host, which compares the two copies.
+   */
   #meet(own: Copy, host: Host, { phase, epoch }: NonNullable<Finding['copy']>): void {
     const copies = this.#copies;
     const { hosts, port } = this.#context;
@@ -251,8 +265,8 @@ export class Claims {
     if (host.version) {
       own.rival = host;
       copies.onChange(own.id);
-      // A host with protocol version 1 cannot compare copies. If its copy has the same generation, it descends from
-      // ours, so removing ours loses nothing.
+      // Here the other host runs protocol version 1, which cannot compare copies. If its copy has the same generation
+      // (`epoch[0]`) as ours, it was derived from ours, so ours can be removed without losing data.
     } else if (epoch[0] === own.epoch[0]) copies.remove(own);
     else if (hosts.view.target(own.id)?.name !== port.node) copies.drop(own, 'conflict');
   }

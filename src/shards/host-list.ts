@@ -53,7 +53,9 @@ export class HostList {
     return [...this.#departures.values()].filter(({ atMs }) => atMs >= sinceMs);
   }
 
-  /** The latest loss of state of each host. It is kept even when a new process takes the host's name. */
+  /**
+   * For each host, how many shard states it has reported as lost, and when. The entry survives a restart of the host.
+   */
   get losses(): HostLosses[] {
     return [...this.#losses.values()];
   }
@@ -81,13 +83,19 @@ export class HostList {
     this.#changed();
   }
 
-  /** Learns the hosts that another host has named. */
+  /**
+   * Stores the records from a list of hosts that another host has sent us. Hosts that are not known members are
+   * skipped.
+   */
   learnAll(named: readonly Host[]): void {
     for (const host of named)
       if (this.#port.member(host.name)) this.learn(host.name, recordOf(host) as HostRecord, false);
   }
 
-  /** The hosts to send to a member whose view has this digest. Empty when the digest equals ours. */
+  /**
+   * Returns our list of hosts if `digest`, the digest of another member's list, differs from ours. Otherwise returns
+   * [].
+   */
   differingFrom(digest: number): readonly Host[] {
     return digest === this.view.digest ? [] : this.view.all;
   }
@@ -100,7 +108,7 @@ export class HostList {
     this.#changed();
   }
 
-  /** True when the process with this boot id will not come back, or has been forgotten. */
+  /** True when the member's process with this boot id has ended for good, or when we have no record of that process. */
   hasEnded(member: string, bootId: number): boolean {
     if (this.#isStale) this.#refresh();
     return this.#records.get(member)?.life !== bootId || this.#departures.get(member)?.hasEnded === true;

@@ -28,13 +28,14 @@ export interface Batch {
 /** A message that is ready to be sent. */
 export interface Entry {
   /**
-   * For a plain event: its sender and recipients, which consecutive events often share. For other messages: NO_HEAD.
+   * For a plain event, the JSON of its sender and recipients. It is kept apart because consecutive events often share
+   * it. For other messages, NO_HEAD.
    */
   readonly head: string;
-  /** The event's arguments or the whole message, then the list of attachments. */
+  /** JSON text: the body (an event's arguments, or the whole message), then the path and length of each attachment. */
   readonly text: string;
   readonly attachments: readonly Uint8Array[];
-  /** Its approximate size, without the head. */
+  /** The approximate size of `text` and `attachments`, in bytes. */
   readonly bytes: number;
 }
 
@@ -46,7 +47,10 @@ const NO_HEAD = '0';
 /** The type of a Socket.IO packet that carries an event. */
 const EVENT = 2;
 
-/** Copies all values, because the program may change them afterwards. Throws what JSON.stringify() throws. */
+/**
+ * Serializes a message for a batch. It copies all values, because the program may change them afterwards. Throws what
+ * JSON.stringify() throws.
+ */
 export function entryOf(message: Envelope): Entry {
   const found: [path: Path, bytes: Uint8Array][] = [];
   const [head, body] = split(message);

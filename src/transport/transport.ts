@@ -74,7 +74,7 @@ export interface Transport {
   start(handlers: TransportHandlers): Promise<Address>;
   /** Sends a datagram. If it cannot be sent at once, the transport must copy it. Never throws. */
   send(to: Address, bytes: Uint8Array): void;
-  /** The turn is over: send everything that was collected. */
+  /** Sends all datagrams that send() has buffered. Called when the engine has finished its current batch of work. */
   flush(): void;
   /** Opens a stream. Rejects with ERR_STREAM_FAILED or ERR_STREAM_TIMEOUT. */
   connect(to: Address, timeoutMs: number): Promise<StreamConnection>;

@@ -4,9 +4,8 @@ import type { SealOptions } from './packet.ts';
 import { LARGE_BYTES } from './stream-job.ts';
 
 /**
- * The message of a layer on a link:
- *
- *   layer id u8 | body      or      ff | the same, compressed with LZW
+ * The first byte of a compressed frame. A layer's message on a link (a persistent TCP connection) is either `layer id
+ * u8 | body`, or this byte followed by the LZW compression of those bytes.
  */
 const COMPRESSED = 0xff;
 /**
@@ -20,7 +19,10 @@ type Options = Pick<SealOptions, 'compression' | 'compress' | 'decompress'>;
 /** A scratch buffer. All engines of a thread share it, because only one of them runs at a time. */
 let scratch: Uint8Array | undefined;
 
-/** False when the message is too long for a link, or for compression in one turn. */
+/**
+ * True when a message of this length may be sent on a link. The limit is lower unless the message is already compressed
+ * (`isDense`), because compressing it must not block the event loop for long.
+ */
 export function fitsLink(length: number, isDense: boolean): boolean {
   return length <= (isDense ? LAYER_FRAME_BYTES_MAX : LARGE_BYTES);
 }

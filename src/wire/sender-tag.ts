@@ -1,15 +1,17 @@
 import { HASH_START, mixBits } from '../util/hash.ts';
 
 /**
- * The size of the sender tag, with which a layer's packet ends. The tag identifies the sender, because NAT and routing
- * change source addresses. A name may have 512 bytes, so the tag holds two hashes of it instead, as little-endian u32:
- * the sender's position on the ring, and nameCheck().
+ * The size of the sender tag at the end of a layer's packet. The tag identifies the sender, which the source address
+ * cannot do, because NAT and routing change it.
+ *
+ * A name may be 512 bytes long, so the tag holds two hashes of the name instead, each a little-endian u32: the sender's
+ * position on the ring, and nameCheck().
  */
 export const SENDER_TAG_BYTES = 8;
 /** This bit in the layer's id byte says that the packet has a sender tag. */
 export const TAGGED = 0x40;
 
-/** A hash of a name that is independent of its position on the ring. */
+/** A second hash of a member's name, independent of the hash that gives the member's position on the ring. */
 export function nameCheck(name: Uint8Array): number {
   let hash = HASH_START ^ name.length;
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash + (name[i] as number) + 1, 0x9e3779b1) ^ (hash >>> 15);

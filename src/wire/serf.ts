@@ -5,7 +5,7 @@ import { MsgpackReader, MsgpackWriter, STRUCT } from './msgpack.ts';
 /** The delegate versions that Serf requires of a member. */
 export const SERF_VERSIONS = { min: 2, max: 5, current: 4 } as const;
 
-/** A Serf message is one of these bytes and a msgpack map. */
+/** The type byte that starts a Serf message. A msgpack map follows it. */
 const TYPE = { leave: 0, join: 1, state: 2 } as const;
 /**
  * The highest accepted Lamport time. Serf's times have 64 bits, but we store them as doubles, which can be incremented
@@ -85,7 +85,7 @@ export function parseSerfState(data: Uint8Array): SerfState | undefined {
       for (let count = reader.entries; count > 0 && reader.ok; count--) left.add(nameOf(reader));
     } else reader.skip();
   });
-  // As in Serf, a leave counts one tick later, so that it wins over the join of the same time.
+  // As in Serf, add 1 to the Lamport time of a member that has left, so that its leave wins over a join at that time.
   const intents = [...times].map(([name, at]) => ({
     name,
     time: at + Number(left.has(name)),

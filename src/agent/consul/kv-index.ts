@@ -22,7 +22,7 @@ export class KvIndex {
   keys = new SortedKeys();
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #marks = new Map<string, number>();
-  /** Changes before this index are not tracked by key. */
+  /** The minimum index of every prefix. It covers older changes, for which we do not know the affected key. */
   #floor = 0;
   /** The index of the latest change of any key. */
   #latest = 0;

@@ -23,7 +23,7 @@ export class MemberFinder {
   readonly #cluster: Cluster;
   readonly #log: FinderLog;
   readonly #sources: readonly Source[];
-  /** What is wrong with a source, by its text. */
+  /** The last error message of each failing seed source, keyed by the source as it was configured. */
   readonly #problems = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
   #pauseMs = FIRST_PAUSE_MS;

@@ -1,9 +1,9 @@
 import { parseBoolean } from '../../util/parse.ts';
 import type { SettingName } from './table.ts';
 
-// Keys in the files of Serf and Consul that are not simply other names of our settings (see `aliases` in table.ts).
-// --config accepts an existing configuration folder of either program. A key that has no effect here causes only a
-// warning.
+// --config accepts an existing configuration folder of Serf or Consul. This file handles those of their keys that are
+// more than an alias of one of our settings (for aliases, see table.ts). A key that has no effect in hearsay causes
+// only a warning.
 
 /** Keys of Serf or Consul that map to one of our settings, each with the function that converts its value. */
 export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
@@ -12,7 +12,10 @@ export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: 
   log_json: ['logFormat', (isJson) => (parseBoolean(isJson) ? 'json' : 'auto')],
 };
 
-/** Generated files use null for unset keys. For two keys, Consul also treats an empty string as unset. */
+/**
+ * True when a value means "not set". Generated files use null for that. For `advertise_addr` and `node_name`, Consul
+ * also accepts an empty string.
+ */
 export function isUnset(key: string, value: unknown): boolean {
   return value === null || (value === '' && /^(advertise_addr|node_name)$/i.test(key));
 }

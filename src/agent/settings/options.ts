@@ -9,7 +9,7 @@ import type { Settings } from './table.ts';
  */
 const KEEP_GONE_MS = 24 * 3600 * 1000;
 
-/** The options of the Cluster that these settings mean. */
+/** Converts the agent's settings into the options of its Cluster. */
 export function clusterOptions(settings: Settings, seeds: readonly string[], logger: Logger): AgentClusterOptions {
   const { name, bind, advertise, profile, tags, zone, label, allowedCidrs, tuning, serfPool } = settings;
   const keys = readKeys(settings);

@@ -5,7 +5,9 @@ const STATES: Readonly<Record<Member['status'], StateLetter>> = { alive: 'a', su
 const FORGOTTEN: StateLetter = '-';
 /** A round trip is sent to viewers again only when it has changed by at least this fraction. */
 const TRIP_SHARE = 0.1;
-/** The ids are never reassigned (see isWasteful) unless the empty rows, or the entries of a dictionary, exceed this. */
+/**
+ * Ids are reassigned (see isWasteful) only when there are more empty rows than this, or more entries in a dictionary.
+ */
 const WASTE_MIN = 1000;
 
 /** What viewers receive about one member. */
@@ -18,7 +20,7 @@ interface Row {
   service: number;
   version: number;
   trip: number;
-  /** The Member from which this row was made. As long as it is the same object, nothing has changed. */
+  /** The Member that this row was built from. If the cluster still returns the same object, the row is up to date. */
   source: Member | undefined;
 }
 
@@ -38,7 +40,7 @@ class Dictionary {
     return this.texts.push(text) - 1;
   }
 
-  /** What is new since the last call. */
+  /** Returns the strings that were added since the last call. */
   takeNew(): readonly string[] {
     const takeNew = this.texts.slice(this.#sentCount);
     this.#sentCount = this.texts.length;
@@ -46,7 +48,7 @@ class Dictionary {
   }
 }
 
-/** The members as viewers know them. Each keeps its id. */
+/** The member table as it was last sent to viewers. A member's id is its row index, and does not change. */
 export class Columns {
   readonly #rows: Row[] = [];
   readonly #ids = new Map<string, number>();
@@ -54,7 +56,7 @@ export class Columns {
   #members: readonly Member[] = [];
   #empty = 0;
 
-  /** -1 when there is no such member. */
+  /** Returns the id of the member with this name, or -1 if there is none. */
   idOf(name: string): number {
     return this.#ids.get(name) ?? -1;
   }

@@ -15,19 +15,24 @@
  */
 export type StateLetter = 'a' | 's' | 'f' | 'l' | 'b' | '-';
 
-/** Many members, a list for each field. The lists have the same length. */
+/** A table of members in columnar form: one array per field, all of the same length. */
 export interface MemberColumns {
   readonly name: readonly string[];
   readonly address: readonly string[];
-  /** One letter for each member. */
+  /** One StateLetter per member, joined into a string. */
   readonly state: string;
   /** When each member entered its state. */
   readonly since: readonly number[];
-  /** Index into `zones`; zone 0 is '' for members without one. */
+  /** Each member's zone, as an index into `Dictionaries.zones`. Index 0 is '', for members without a zone. */
   readonly zone: readonly number[];
-  /** Index into `services`: the tag `service` or `role`; 0 is ''. */
+  /**
+   * Each member's tag `service` or `role`, as an index into `Dictionaries.services`. Index 0 is '', for no such tag.
+   */
   readonly service: readonly number[];
-  /** Index into `versions`: `hearsay`, `hearsay, older release` or `memberlist 5`. No release number is gossiped. */
+  /**
+   * Each member's software, as an index into `Dictionaries.versions`: `hearsay`, `hearsay, older release` or
+   * `memberlist 5`. Members do not gossip their exact release number.
+   */
   readonly version: readonly number[];
   /** Estimated round trip from the agent in hundredths of a millisecond; -1 when it is not known. */
   readonly trip: readonly number[];
@@ -42,9 +47,9 @@ export interface Dictionaries {
   readonly versions: readonly string[];
 }
 
-/** `GET /v1/hearsay/snapshot`: compressed, with an ETag. */
+/** The response to `GET /v1/hearsay/snapshot`: the agent's whole view. It is compressed, and has an ETag. */
 export interface Snapshot {
-  /** Random name of this run of the agent. Numbers and ids of another run mean nothing. */
+  /** A random id of this run of the agent. Change numbers and member ids are valid only while it stays the same. */
   readonly run: string;
   /** The number of the last change that this snapshot includes. The next change on the WebSocket has `number + 1`. */
   readonly number: number;
@@ -55,7 +60,7 @@ export interface Snapshot {
   readonly summary: Summary;
   /** The latest events, oldest first, at most 512. */
   readonly events: readonly LiveEvent[];
-  /** Suspicions that wait for an answer. */
+  /** The open suspicions, which the suspect may still refute. */
   readonly suspicions: readonly Suspicion[];
   /** How many members joined, failed and left in each of the last 60 minutes, oldest first. */
   readonly lastHour: readonly { readonly joined: number; readonly failed: number; readonly left: number }[];
@@ -113,7 +118,7 @@ export interface Agreement {
   readonly asked: number;
   readonly answered: number;
   readonly agree: number;
-  /** Ids of members that answered and whose list has differed for longer than `newsMs`. At most 16. */
+  /** The ids of up to 16 members whose member list has differed from the agent's for longer than `newsMs`. */
   readonly behind: readonly number[];
 }
 
@@ -134,7 +139,7 @@ export type LiveEventKind =
   | 'draining'
   // A drain has ended, and the checks pass.
   | 'undrained'
-  // Shards have no owner, have one again, or have lost their state. The text names them.
+  // Shard events: shards have no owner, have an owner again, or have lost their state. `text` names the shards.
   | 'unavailable'
   | 'available'
   | 'lost'
@@ -144,7 +149,7 @@ export type LiveEventKind =
 export interface LiveEvent {
   readonly at: number;
   readonly kind: LiveEventKind;
-  /** The member that it is about; -1: none. */
+  /** The id of the member that the event is about, or -1 if there is none. */
   readonly id: number;
   /** Further details, such as the text of a message, or the address in a name conflict. */
   readonly text?: string;
@@ -158,7 +163,7 @@ export interface Change {
   readonly run: string;
   readonly number: number;
   readonly at: number;
-  /** New members: their ids follow the last one. */
+  /** New members. They get consecutive ids, continuing after the highest id so far. */
   readonly added?: MemberColumns;
   readonly dictionaries?: Partial<Dictionaries>;
   /** Members whose state changed. */
@@ -220,10 +225,10 @@ export interface Suspicion {
 }
 
 export interface SuspicionStep {
-  /** After `startedAt`. */
+  /** The time of this step, in ms after the suspicion's `startedAt`. */
   readonly afterMs: number;
   readonly kind: 'unanswered' | 'suspected' | 'confirmed' | 'answered' | 'failed' | 'left';
-  /** The member that said so. '' when it is not known. */
+  /** The member that reported this step; '' when it is not known. */
   readonly by: string;
   /** The time that the suspect has left to refute the suspicion after this step, ms. */
   readonly leftMs: number;
@@ -271,7 +276,7 @@ export interface ServiceSummary {
   readonly passing: number;
   /** Names of the zones that have an instance. */
   readonly zones: readonly string[];
-  /** Those that do not pass, the worst first, at most 100. */
+  /** The instances that do not pass their checks, the worst first, at most 100. */
   readonly problems: readonly ServiceInstance[];
 }
 
@@ -289,7 +294,7 @@ export interface ServiceInstance {
   readonly member: string;
   readonly address: string;
   readonly port: number;
-  /** `failed`: its member has failed. */
+  /** `failed` means that the member that runs the instance has failed. */
   readonly status: 'passing' | 'warning' | 'critical' | 'draining' | 'failed';
   readonly since: number;
   readonly tags: readonly string[];
@@ -312,7 +317,7 @@ export interface MapSummary {
 /** `GET /v1/hearsay/maps/:name?prefix=&after=`: the next 100 entries by key, after the key `after`. */
 export interface MapEntries {
   readonly entries: readonly MapEntry[];
-  /** There are more after the last one. */
+  /** True when more entries follow this page. */
   readonly isMore: boolean;
 }
 
@@ -321,7 +326,7 @@ export interface MapEntry {
   /** The first 200 bytes as text; undefined when the value is not text. */
   readonly text?: string;
   readonly bytes: number;
-  /** The member that wrote it, and when by the clock of that member. */
+  /** `by` is the member that wrote the entry, and `at` is the time of the write on that member's clock. */
   readonly by: string;
   readonly at: number;
 }
@@ -334,10 +339,10 @@ export interface Line {
   readonly zone: string;
   /** 0 while both zones have the same list of members. Otherwise the time since the lists were last equal. */
   readonly lagMs: number;
-  /** Bytes since the relays started. */
+  /** Bytes sent and received on this link since the relays started. */
   readonly sent: number;
   readonly received: number;
-  /** The average of the last ten seconds. */
+  /** Bytes per second, averaged over the last ten seconds. */
   readonly sentPerSecond: number;
   readonly receivedPerSecond: number;
 }
@@ -376,8 +381,8 @@ export interface Traffic {
    * `probes`, `unanswered`.
    */
   readonly series: Readonly<Record<string, readonly number[]>>;
-  /** What was dropped since the start, by reason, with advice where there is any. */
+  /** The number of dropped packets since the start, for each reason. Some reasons come with advice for the operator. */
   readonly drops: readonly { readonly reason: string; readonly count: number; readonly advice?: string }[];
-  /** Messages that wait, by queue. */
+  /** The number of waiting messages in each queue, by queue name. */
   readonly queues: Readonly<Record<string, number>>;
 }

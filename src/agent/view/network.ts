@@ -5,7 +5,7 @@ import type { Network } from './messages.ts';
 
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 5000;
-/** The round trips of an hour ago are the baseline. */
+/** Current round trips are compared with a baseline from this long ago, ms. */
 const HOUR_MS = 3_600_000;
 const KEEP_MS = 300_000;
 /** Maximum number of member pairs that are sampled for two zones. */

@@ -2,7 +2,7 @@
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 
 const OPERATIONS = 100;
-/** A nonce and a tag. */
+/** The bytes that encryption adds to a packet: the nonce and the authentication tag. */
 const BOX_BYTES = 28;
 
 function cipherCase(verb: 'seal' | 'open', bytes: number): BenchCase {

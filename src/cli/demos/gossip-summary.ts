@@ -27,7 +27,7 @@ export interface SummaryContext {
   readonly problem: string | undefined;
 }
 
-/** The last part: prints the measurements beside the theory. Returns the record for --json. */
+/** Prints the demo's final table, which compares measured with predicted values. Returns the record for --json. */
 export async function printSummary(show: Show, measured: Measured, context: SummaryContext): Promise<object> {
   const { terminal, fleet } = show;
   const { bold, dim, green, red, yellow } = terminal.color;

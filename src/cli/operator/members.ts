@@ -16,7 +16,7 @@ import { Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
 const WITHOUT_AGENT = 'Without an agent:';
-/** How long to wait for the member of --seed, in ms. */
+/** How long to wait for an answer from the member that --seed names, in ms. */
 const ANSWER_MS = 5000;
 
 interface MembersFlags extends ClientFlags {
@@ -93,7 +93,7 @@ async function membersOfSeed(seed: string, { label, keysFile }: MembersFlags): P
   return (await membersOf(seed, options, ANSWER_MS)).map(toConsul).map(toShown);
 }
 
-/** Prints the members that the flags choose, by zone and name. */
+/** Prints the members that match the filter flags, sorted by zone and name. */
 function show(members: readonly ShownMember[], flags: MembersFlags): void {
   const chosen = members.filter((member) => isChosen(member, flags));
   const place = ({ tags, name }: ShownMember): string => `${tags['zone'] ?? ''}\0${name}`;

@@ -73,7 +73,7 @@ export class Terminal {
   }
 }
 
-/** "0.482 s", "12.3 s". */
+/** Formats a duration in seconds: "0.48 s", "12.3 s". */
 export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(ms < 9995 ? 2 : 1)} s`;
 }
@@ -88,7 +88,7 @@ export function pad(text: string, columns: number): string {
   return text + ' '.repeat(Math.max(0, columns - stripVTControlCharacters(text).length));
 }
 
-/** Right-aligned. Colours do not count. */
+/** Pads a text with spaces on the left to this many columns. Colour codes do not count towards the width. */
 export function padLeft(text: string, columns: number): string {
   return ' '.repeat(Math.max(0, columns - stripVTControlCharacters(text).length)) + text;
 }

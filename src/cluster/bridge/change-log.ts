@@ -41,8 +41,8 @@ export class ChangeLog implements MemberLog {
   #notedCount = 0;
   #notedType: RowEventName = 'join';
   /**
-   * The current run occupies #words[#runAt, #at). next() adds a record to it once the engine has reported that record's
-   * event, and takeRun() returns the run and starts a new one.
+   * A run is a batch of consecutive member records for the program's thread (see Changes). The current one occupies
+   * #words from #runAt up to #at. next() extends it as the engine reports events, and takeRun() removes it.
    */
   #runAt = 0;
   #at = 0;
@@ -85,14 +85,14 @@ export class ChangeLog implements MemberLog {
     return this.#count >= RUN_CHANGES;
   }
 
-  /** The type of the record that next() takes. */
+  /** The event type of the next record that next() will add to the current batch. */
   get nextType(): RowEventName {
     return ROW_EVENTS[this.#words[this.#at + ROW_COPY.type] as number] as RowEventName;
   }
 
   /**
-   * Extends the current run by up to `count` records whose events the engine has reported. Returns the number added. It
-   * stops early after a record that matches `wanted`, and sets `found` to that record's member.
+   * Adds up to `count` logged records to the current run, which is the next batch for the program's thread. Returns the
+   * number added. If a record's member matches `wanted`, it stops after that record and stores the member in `found`.
    */
   next(count: number, wanted: Wanted): number {
     const words = this.#words;
@@ -114,7 +114,9 @@ export class ChangeLog implements MemberLog {
     return done;
   }
 
-  /** Ends the run; undefined when it is empty. */
+  /**
+   * Returns the records collected by next() as one batch, and starts a new batch. Returns undefined if there are none.
+   */
   takeRun(): Changes | undefined {
     if (this.#count === 0) return undefined;
     const run = { type: 'changes', count: this.#count, words: this.#words.slice(this.#runAt, this.#at) } as const;
@@ -136,7 +138,7 @@ function isLoopback(words: Int32Array, at: number): boolean {
   return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
 }
 
-/** The events of a run as plain values, which can be cloned. */
+/** Decodes a batch of packed member changes into plain event objects, which can be cloned. */
 export function eventsOfRun({ words }: Changes): GossipEvent[] {
   const bytes = bytesOfCopies(words);
   const events: GossipEvent[] = [];

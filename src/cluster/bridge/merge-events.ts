@@ -5,7 +5,7 @@ import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../.
 interface Timeline {
   /** True when the first event was a join: the member was not alive before. */
   readonly beganWithJoin: boolean;
-  /** The last time it failed or left. */
+  /** The member's latest 'dead' or 'leave' event. */
   end: MemberEvent | undefined;
   hasJoin: boolean;
   hasUpdate: boolean;
@@ -64,7 +64,9 @@ export class MergedEvents {
     return now - before;
   }
 
-  /** Removes and returns the first event that is not about a member, or the events of the first member. */
+  /**
+   * Dequeues the oldest entry: either all merged events of one member, or a single event that is not about a member.
+   */
   take(): readonly GossipEvent[] {
     this.#order ??= this.#entries.entries();
     const { done, value } = this.#order.next();

@@ -1,15 +1,17 @@
 import { payloadBytes } from '../../protocol/base/events.ts';
 import type { RuntimeEvent } from './change-log.ts';
 
-/** Indexes into the shared memory: the number of batches taken, and whether the engine waits for a receipt. */
+/**
+ * Indexes into the shared Int32Array. TAKEN counts the event batches that the program has consumed. AWAITED is 1 while
+ * the engine wants to be woken when that count changes.
+ */
 const TAKEN = 0;
 const AWAITED = 1;
-/** Bytes of this memory. */
+/** The size of the shared memory of a Receipts: two Int32 values. */
 export const RECEIPTS_BYTES = 8;
 /**
- * A payload of at least this many bytes uses a noticeable part of EventOutbox's byte limit. It counts against that
- * limit until the engine learns that the program has taken it. So for such a payload, the program wakes the engine at
- * once.
+ * From this payload size on, the program wakes the engine as soon as it has consumed the event. Until the engine learns
+ * of that, the payload counts against EventOutbox's byte limit, and it would use up a noticeable part of it.
  */
 const PROMPT_FROM_BYTES = 16_384;
 
@@ -20,7 +22,7 @@ const PROMPT_FROM_BYTES = 16_384;
  */
 export class Receipts {
   readonly #shared: Int32Array;
-  /** The batches that are not known to be taken, in their order. */
+  /** The posted batches for which the engine has no receipt yet, the oldest first. */
   readonly #untaken: { readonly taken: () => void; readonly isLarge: boolean }[] = [];
   #collected = 0;
 
@@ -28,7 +30,7 @@ export class Receipts {
     this.#shared = new Int32Array(memory);
   }
 
-  /** For the engine's thread: a batch was posted. */
+  /** Called on the engine's thread for each posted batch. `taken` runs once the program has consumed that batch. */
   expect(events: readonly RuntimeEvent[], taken: () => void): void {
     const isLarge = events.some((event) => event.type !== 'changes' && payloadBytes(event) >= PROMPT_FROM_BYTES);
     this.#untaken.push({ taken, isLarge });

@@ -21,7 +21,7 @@ export interface Message {
 export interface LayerMessage {
   /** Name of the layer. */
   readonly layer: string;
-  /** Name of the member that caused it; '' when there is none. */
+  /** Name of the member that caused the event; '' when there is none. */
   readonly from: string;
   /** The bytes that the layer passed to `emit()`. */
   readonly data: Uint8Array;
@@ -31,7 +31,7 @@ export interface LayerMessage {
 export interface Conflict {
   /** The known member, which keeps its name. */
   readonly member: Member;
-  /** The other address, `ip:port`. */
+  /** The address of the other process that claims the name, `ip:port`. */
   readonly other: string;
 }
 
@@ -39,13 +39,13 @@ export interface Conflict {
 export interface BroadcastProgress {
   /** Name of the sender, which gets these events too. */
   readonly from: string;
-  /** Bytes received so far, or at the sender, bytes sent. */
+  /** The number of bytes received so far. At the sender, the number of bytes sent so far. */
   readonly done: number;
-  /** Bytes in all. */
+  /** The total size of the broadcast, in bytes. */
   readonly size: number;
 }
 
-/** What the engine reports for a layer. */
+/** The engine's event for data that a layer has emitted to the program. */
 export type LayerEvent = Extract<GossipEvent, { readonly type: 'layer' }>;
 
 export function messageOf(event: Extract<GossipEvent, { readonly type: 'message' }>): Message {
@@ -171,7 +171,7 @@ export interface DiagnosticsChannels {
 export const eventChannel = channel('hearsay:event');
 export const probeChannel = channel('hearsay:probe');
 
-/** A member answered a probe. */
+/** Publishes on the diagnostics channel 'hearsay:probe' that a member has answered a probe. */
 export function publishProbe(cluster: string, member: string, rttMs: number): void {
   const message: DiagnosticsChannels['hearsay:probe'] = { cluster, member, rttMs };
   if (probeChannel.hasSubscribers) probeChannel.publish(message);

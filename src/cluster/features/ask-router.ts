@@ -16,7 +16,7 @@ export class AskRouter {
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
-  /** Requests that wait for the layer, the oldest first. */
+  /** The wake-up callbacks of requests that wait until fewer than ASKS_MAX are open, the oldest first. */
   readonly #waiting = new Set<() => void>();
   #open = 0;
 
@@ -44,7 +44,8 @@ export class AskRouter {
   }
 
   /**
-   * Waits up to `waitMs` until the layer has room for another request, and then up to `timeoutMs()` for the replies.
+   * Sends a request through the layer `messages`. If ASKS_MAX requests are already open, it first waits up to `waitMs`
+   * for one to finish. It then waits up to `timeoutMs()` for the replies.
    */
   async #queue(request: Omit<AskRequest, 'timeoutMs'>, waitMs: number, timeoutMs: () => number): Promise<AskResult> {
     if (this.#open < ASKS_MAX) this.#open++;

@@ -60,7 +60,7 @@ interface ShardsCluster {
 
 type Warn = (code: WarningCode, fields: object, message: string) => void;
 
-/** The shards and singletons of a Cluster. A member that opens none creates nothing for them. */
+/** Manages the shards and singletons of a Cluster. Their machinery is created only when the first one is opened. */
 export class ClusterShards {
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;

@@ -316,7 +316,7 @@ class OptionReader {
     return { min, max, current };
   }
 
-  /** The tuning without values of the wrong type. */
+  /** Reads the option `tuning`. Values of the wrong type are reported as problems and left out. */
   #tuning(): RuntimeSettings['tuning'] {
     const tuning = this.#given['tuning'];
     if (tuning === undefined) return {};
@@ -386,8 +386,8 @@ class OptionReader {
    * names.
    */
   #askTheEngine(settings: RuntimeSettings): void {
-    // Replace some fields with values that are known to be valid, so that the engine reports no problem about them.
-    // They were checked above, or are not for the engine to check here.
+    // Replace some fields with valid placeholders, so that the engine does not complain about them. These fields have
+    // already been checked, or are checked elsewhere.
     const sound = {
       ...settings,
       name: 'sound',
@@ -407,7 +407,7 @@ class OptionReader {
   }
 }
 
-/** A copy of the metadata's bytes, or the problem. */
+/** Returns the option `meta` as newly allocated bytes, or an error message if it is invalid. */
 function parseMeta(meta: unknown): Uint8Array | string {
   return dataProblem('meta', meta) ?? (typeof meta === 'string' ? bytesOf(meta) : new Uint8Array(meta as Uint8Array));
 }

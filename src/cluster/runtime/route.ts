@@ -13,11 +13,11 @@ const RESOLVE_MS = 3000;
 /** Maximum number of addresses that are tried per seed source. Each try opens a socket. */
 const TRIED_MAX = 8;
 
-/** What the routing table says about the way to the seeds. */
+/** The result of looking up the route to the seeds in the operating system's routing table. */
 export interface Route {
   /** Our source address on that route; undefined when no seed on another machine has a route. */
   readonly ip: Uint8Array | undefined;
-  /** True when the chosen seed has only IPv6 addresses, or only those have a route. */
+  /** True when the chosen seed can be reached only over IPv6. */
   readonly needsV6: boolean;
 }
 

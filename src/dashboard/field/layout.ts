@@ -2,12 +2,9 @@ import type { Group } from './order.ts';
 
 const CELL_MAX = 24;
 const CELL_MIN = 3;
-/**
- * A service's row of cells may wrap onto a second line only when the cells are at most this wide, px. Wider cells are
- * shrunk first.
- */
+/** When a service's cells do not fit on one line, they are first shrunk to this width, px. Only then do they wrap. */
 const WRAP_BELOW = 14;
-/** The height that a zone's name and member count need beside its cells. */
+/** The height of a zone's label (its name and member count), which is drawn beside its cells, px. */
 const LABEL_HIGH = 32;
 
 /** A zone or a service with its cells. */
@@ -38,7 +35,7 @@ export interface FieldLayout {
   readonly isNarrow: boolean;
   /** Top of each row. */
   readonly rowY: readonly number[];
-  /** Id of the member in each cell, row by row; -1: nobody. */
+  /** The id of the member in each cell, row by row; -1 for an empty cell. */
   readonly ids: Int32Array;
   /** Cell of each member, by id. */
   readonly cells: Int32Array;
@@ -52,7 +49,7 @@ export interface Space {
   readonly ratio: number;
 }
 
-/** Finds the largest cells with which all groups fit. */
+/** Lays out the grid of members, using the largest cell size at which all groups fit into `space`. */
 export function layField(all: readonly Group[], space: Space): FieldLayout {
   const isNarrow = space.width < 560;
   const groups = isNarrow ? mergeZones(all) : all;
@@ -159,7 +156,7 @@ export function spotOf({ cells, columns, cell, rowY }: FieldLayout, id: number):
   return at < 0 ? [-100, -100] : [(at % columns) * cell, rowY[Math.floor(at / columns)] ?? 0];
 }
 
-/** The member whose cell is here; -1: nobody's. */
+/** Returns the id of the member whose cell is at (x, y), or -1 if there is none. */
 export function memberAt({ ids, columns, cell, rowY }: FieldLayout, x: number, y: number): number {
   const column = Math.floor(x / cell);
   const row = rowY.findLastIndex((top) => top <= y);

@@ -8,7 +8,7 @@ export interface Colouring {
   readonly classes: Uint8Array;
   /** The CSS colour of each class. */
   readonly colours: readonly string[];
-  /** This class is drawn as small dots. */
+  /** The class whose members are drawn as small dots instead of full cells. */
   readonly dots?: number;
   /** True for members that are dimmed, because they do not match the user's current filter. */
   isFaint?(id: number): boolean;
@@ -37,7 +37,7 @@ export interface Mark {
 
 /** Free space around the cells, for marks at the edge. */
 export const MARGIN = 3;
-/** The minimum half-width of a mark. */
+/** The minimum half-width of a Mark (the enlarged symbol of a member that is not alive), px. */
 const MARK_HALF = 4.5;
 const FAINT = 0.35;
 const FAINT_ALPHA = Math.round(FAINT * 255) << 24;

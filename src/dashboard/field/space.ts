@@ -3,7 +3,7 @@ import type { RefObject } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import type { Space } from './layout.ts';
 
-/** Space below an element, to the end of the window. */
+/** The gap to leave between the element and the bottom of the window, px. */
 const MARGIN = 32;
 
 /** How much space an element has; undefined until it is on the page. */

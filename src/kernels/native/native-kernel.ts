@@ -1,14 +1,14 @@
 import type { Arena } from '../contract.ts';
 import { lend, nativeClass } from '../native.ts';
 
-/** What all objects of the addon with an arena can do. */
+/** The interface of every addon object that works on an arena (a kernel's block of memory). */
 export interface KernelHandle {
   setArena(arena: Uint8Array): void;
 }
 
 class Kernel<Handle extends KernelHandle, Sections> {
   readonly backend = 'native';
-  /** The object of the addon, for other native kernels. */
+  /** The addon object that implements this kernel. It is public so that it can be passed to other native kernels. */
   readonly handle: Handle;
   arena: Arena;
   u8: Uint8Array;
@@ -16,9 +16,8 @@ class Kernel<Handle extends KernelHandle, Sections> {
   readonly #sectionsOf: (arena: Arena) => Sections;
 
   /**
-   * `name` is a class of the addon. Its constructor gets the arena and `others`. Throws
-   * ERR_BACKEND_UNAVAILABLE when there is no addon, and ERR_ARENA_INVALID (from `sectionsOf`) when the arena
-   * belongs to another kernel.
+   * Instantiates the addon's class `name`, passing it the arena and `others`. Throws ERR_BACKEND_UNAVAILABLE when there
+   * is no addon, and ERR_ARENA_INVALID (from `sectionsOf`) when the arena belongs to another kernel.
    */
   constructor(name: string, sectionsOf: (arena: Arena) => Sections, arena: Arena, ...others: readonly KernelHandle[]) {
     const Handle = nativeClass<Handle, [Uint8Array, ...KernelHandle[]]>(name);
@@ -42,7 +41,8 @@ class Kernel<Handle extends KernelHandle, Sections> {
 }
 
 /**
- * A kernel that is implemented by an object of the addon: the arena, its views, and its sections as fields.
+ * The base class of kernels that the native addon implements. It holds the arena and typed-array views of it, and
+ * exposes the layout of the arena's sections as fields.
  */
 export const NativeKernel = Kernel as new <Handle extends KernelHandle, Sections>(
   ...args: ConstructorParameters<typeof Kernel<Handle, Sections>>

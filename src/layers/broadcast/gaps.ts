@@ -11,11 +11,11 @@ import { PARTS_MAX } from './windows.ts';
 const ROUND_MS = 25;
 
 interface Repair {
-  /** The member that last passed us a message of this sender. */
+  /** The member to ask for the missing messages: the last one that forwarded us a message from the same sender. */
   source: MemberRef;
   /**
-   * The counter in the id of the gap's last missing message (id.ts), at the time of our previous request. If it is
-   * still the same at the next request, the repair has made no progress, and the pause between requests doubles.
+   * The sequence number of the last missing message, as of our previous request. If it is unchanged at the next
+   * request, the repair has made no progress, and `pauseMs` doubles.
    */
   before: number | undefined;
   pauseMs: number;
@@ -72,8 +72,8 @@ export class GapRepair {
   }
 
   /**
-   * Requests the missing messages, the latest first. That order is needed because we learn the age of a missing message
-   * only from the message that follows it.
+   * Requests the missing messages of a gap, the latest first. Each message carries the age of its predecessor, so the
+   * ages of missing messages can only be learned backwards.
    */
   #request(nowMs: number, bootId: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
     const missing: string[] = [];

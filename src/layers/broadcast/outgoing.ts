@@ -23,9 +23,9 @@ export interface OutgoingPort {
   readonly nowMs: () => number;
   /** A random u32. */
   readonly random: () => number;
-  /** True when all members that get our messages read batches. */
+  /** True when all recipients of our broadcasts support batched messages. */
   readonly mayBatch: () => boolean;
-  /** Sends a message along its tree. */
+  /** Starts sending a message down the broadcast tree. */
   readonly begin: (message: OwnMessage) => Forwarder;
   /** Reports that `done` of the `size` bytes of a long message have reached the members. */
   readonly progress: (done: number, size: number) => void;
@@ -47,11 +47,9 @@ export class Outgoing {
   readonly #streamWindow = new StreamWindow();
   readonly #byPacket = new Fifo<Job>();
   readonly #byStream = new Fifo<Job>();
-  /**
-   * The ordered messages that wait. Only the first one is also in the packet or stream queue, so they leave in order.
-   */
+  /** The queue of ordered messages. To keep their order, only its head is ever in #byPacket or #byStream. */
   readonly #ordered = new Fifo<Parcel>();
-  /** The last parcel of each of the three queues. */
+  /** The newest parcel (batch of messages) in each queue. New messages are added to it while it has room. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
   /**
    * The batches on streams whose messages have not been reported to the program as sent. A program may exit as soon as
@@ -60,10 +58,10 @@ export class Outgoing {
    */
   readonly #streaming = new Fifo<{ readonly parcel: Parcel; readonly untilMs: number }>();
   readonly #places = new OrderedSender();
-  /** The boot id in the ids of our messages. */
+  /** This process's boot id, which is the first half of the id of each of our broadcasts. */
   #bootId: number | undefined;
   #count = 0;
-  /** When proceed() is due, if no report comes before. */
+  /** When proceed() must be called next, unless a delivery report arrives earlier. */
   dueMs = Number.POSITIVE_INFINITY;
 
   constructor(port: OutgoingPort) {
@@ -75,7 +73,10 @@ export class Outgoing {
     return this.#packetWindow.size;
   }
 
-  /** The size limit of a batch, bytes. It is the size of a part, and grows with the stream window on a fast network. */
+  /**
+   * The size limit of a batch, bytes: half of the stream window, which grows on a fast network, but at least
+   * PART_BYTES.
+   */
   get batchBytesMax(): number {
     return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
   }

@@ -11,7 +11,7 @@ export interface Coordinate {
   readonly error: number;
   /** The latency of the member's access link, which adds to every round trip, in seconds. */
   readonly height: number;
-  /** Correction from recent measurements, s. */
+  /** An offset that is added to each estimated distance, in seconds. It corrects the estimates' recent mean error. */
   readonly adjustment: number;
 }
 
@@ -20,10 +20,10 @@ export const ERROR_MAX = 1.5;
 /** Longer round trips are ignored, s. */
 export const ROUND_TRIP_MAX = 10;
 const HEIGHT_MIN = 1e-5;
-/** How fast a member changes its position and its error. */
+/** Vivaldi's gains: CE limits how fast the error estimate changes, and CC how fast the position moves. */
 const CE = 0.25;
 const CC = 0.25;
-/** The adjustment is the mean of this many round trips. */
+/** The number of recent samples whose estimation errors are averaged to compute `adjustment`. */
 const ADJUSTMENT_WINDOW = 20;
 /** For each member, the median of this many recent round trips is used, which filters out outliers. */
 const FILTER_SIZE = 3;
@@ -100,7 +100,7 @@ export class Vivaldi {
     this.#next = (this.#next + 1) % ADJUSTMENT_WINDOW;
     let sum = 0;
     for (const each of this.#offsets) sum += each;
-    // Apply only half of the adjustment, because the other member adds its own half.
+    // Store half of the mean error, because distance() adds the adjustments of both members.
     const { vec, error, height } = this.own;
     this.own = { vec, error, height, adjustment: sum / (2 * ADJUSTMENT_WINDOW) };
   }

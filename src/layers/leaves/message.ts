@@ -47,10 +47,10 @@ export const LEAF_MESSAGE = {
   bye: 9,
 } as const;
 const LEAF_MESSAGE_MAX = LEAF_MESSAGE.bye;
-/** How many words a message has at least, by its kind. */
+/** The minimum number of u32 words in a message, indexed by its kind (LEAF_MESSAGE). */
 const WORDS: readonly number[] = [3, 1, 1, 1, 2, 1, 0, 2, 2, 0];
 
-/** Why a core member does not take a leaf. */
+/** The reasons why a core member refuses a leaf that wants to attach. */
 export const REFUSED = { full: 0, nameTaken: 1 } as const;
 
 export const HEARTBEAT = {
@@ -69,7 +69,7 @@ const HEADER_BYTES = 9;
 
 export interface LeafMessage {
   readonly kind: number;
-  /** A session, a cookie or a leaf's boot id. */
+  /** Depending on `kind`: the session id, the cookie or the leaf's boot id (see LEAF_MESSAGE). */
   readonly number: number;
   word(index: number): number;
   /** Returns the bytes that follow the first `words` words. */
@@ -105,21 +105,24 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
  * has its length in front (u16), and a bytes field runs to the end of the frame.
  */
 export const FRAME = {
-  /** A leaf's broadcast: id (two words) | data. */
+  /** A leaf asks its core member to broadcast a message. Fields: id (two u32) | data. */
   broadcast: 0,
-  /** Name of the receiver | data. */
+  /** A leaf asks its core member to send a message to one receiver. Fields: name of the receiver | data. */
   send: 1,
-  /** "Where is the leaf with this name?" */
+  /** A leaf asks which core members another leaf is attached to. Field: that leaf's name. */
   find: 2,
-  /** A request to the program of the core member: length u32 | JSON | bytes. */
+  /** A leaf sends a request to its core member's program. Fields: length u32 | JSON | bytes. */
   ask: 3,
-  /** Ids (two words each) of broadcasts that the leaf lacks. No answer. */
+  /** A leaf requests broadcasts that it has missed. Fields: their ids (two u32 each). It gets no `answer` frame. */
   want: 4,
-  /** Outcome u8 | data. */
+  /** A core member answers a leaf's request. Fields: OUTCOME u8 | data. */
   answer: 5,
-  /** Name of the sender | data. The frame's request number holds the id of the message, or 0. */
+  /**
+   * A core member delivers a direct message to a leaf. Fields: name of the sender | data. The frame's request number
+   * holds the id of the message, or 0.
+   */
   message: 6,
-  /** Id (two words) | name of the sender | data. */
+  /** A core member delivers a broadcast to a leaf. Fields: id (two u32) | name of the sender | data. */
   update: 7,
   /** Addresses of other core members: length u8 | ip | port u16. */
   places: 8,
@@ -152,24 +155,24 @@ export function words(...numbers: readonly number[]): Uint8Array {
   return out.finish();
 }
 
-/** A text with its length in front. */
+/** Encodes a text field of a frame: its length in bytes (u16), then the text. */
 export function textField(text: string): Uint8Array {
   const bytes = bytesOf(text);
   return new ByteWriter(2 + bytes.length).text(bytes).finish();
 }
 
-/** What core members say to each other. The numbers are above those of LEAF_MESSAGE. */
+/** The kinds of message between core members. Their values are higher than those of LEAF_MESSAGE. */
 export const CORE = {
-  /** Request u32 | subject u8 | fields. */
+  /** A request. Layout: request id u32 | SUBJECT u8 | the fields of that subject. */
   ask: 32,
-  /** Request u32 | the answer. */
+  /** The answer to an `ask`. Layout: request id u32 | data. */
   answer: 33,
-  /** 1 or 0 u8 | names. With 1, the named leaves are attached to the sender. With 0, they are no longer attached. */
+  /** Announces that leaves have attached to the sender (1) or detached from it (0). Layout: 1 or 0 as u8 | names. */
   notice: 34,
 } as const;
 
 export const SUBJECT = {
-  /** Name of a leaf. The answer has the names of its core members. */
+  /** Asks which core members a leaf is attached to. The request holds the leaf's name, and the answer their names. */
   find: 0,
   /**
    * Asks a member to deliver a message to its program, or to a leaf that is attached to it. The answer is a byte of
@@ -184,9 +187,9 @@ export const SUBJECT = {
 /** The outcome of sending a message to one receiver. When several routes fail, the highest value is reported. */
 export const DELIVERY = {
   /**
-   * The reply of an older member that does not support message ids. Such a member takes the empty name at the start of
-   * a SUBJECT.deliver request for the receiver, and reports that there is no such receiver. We then repeat the request
-   * in the form without an id.
+   * The member runs an older release without message ids, so we repeat the request in the form without an id. Such a
+   * member misreads the empty name that starts a SUBJECT.deliver request as the receiver's name, and answers 0 for "no
+   * such receiver".
    */
   withoutIds: 0,
   arrived: 1,

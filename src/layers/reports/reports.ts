@@ -24,12 +24,12 @@ export const RUMORS_KEPT = 64;
  * this, they heard of different updates.
  */
 const SAME_UPDATE_MS = 60_000;
-/** The maximum age of the digest in an answer, ms. */
+/** The maximum age of the member-list digest that we send in an answer, ms. */
 const DIGEST_AGE_MS = 1000;
 /** In an answer about how long ago an update arrived, this value means that the update never arrived. */
 const NOT_HEARD = 0xffffffff;
 const MS_MAX = NOT_HEARD - 1;
-/** The upper bound of a measured round trip, ms. A request is retransmitted sooner than this. */
+/** Measured round trips are capped at this, ms. A request without an answer is retransmitted before then. */
 const TRIP_MS_MAX = 1000;
 
 export interface ReportRequest {
@@ -46,7 +46,7 @@ export interface Agreement {
   readonly answered: number;
   /** Members that know the same living members as this node. */
   readonly same: number;
-  /** Members whose list differs, although the updates had enough time to reach them. */
+  /** The number of members whose member list differs from ours, even though updates have had time to reach them. */
   readonly differ: number;
   /**
    * The names of the members whose list differs. When all members were asked, at most eight are named for each
@@ -57,7 +57,10 @@ export interface Agreement {
   readonly newsMs: number;
 }
 
-/** An update, for the commands `news`, `rumor` and `spread`. Programs do not receive test rumors. */
+/**
+ * An update that this member has received, with its age. The commands `news`, `rumor` and `spread` use this type. The
+ * kind 'rumor' is a test message, which is never delivered to programs.
+ */
 export interface AgedUpdate {
   readonly kind: RecentUpdate['kind'] | 'rumor';
   readonly about: string;
@@ -261,7 +264,8 @@ class Reports implements Layer {
     let leastMs = SAME_UPDATE_MS;
     for (const one of this.#port.view.news()) {
       if (REPORT_SUBJECT[one.kind] !== subject || (one.id || one.about) !== text) continue;
-      // A member may have failed twice recently, so choose the update that we heard closest in time to the asker.
+      // Several updates can match, for example if a member has failed twice recently. Choose the one whose age here is
+      // closest to its age at the asker.
       const apartMs = one.id === '' ? Math.abs(this.#nowMs - one.heardMs - askersAgoMs) : 0;
       if (apartMs >= leastMs) continue;
       leastMs = apartMs;
@@ -283,8 +287,8 @@ class Reports implements Layer {
 }
 
 /**
- * An answer in the form that the Asker stores: the outcome, the time of the answer on our clock, and the
- * values.
+ * Encodes an answer as bytes for the Asker to store: the outcome, the estimated time at which the member answered (on
+ * our clock), and the values.
  */
 function packed(nowMs: number, { sentMs, values }: ReportAnswer): Uint8Array {
   const tripMs = Math.min(TRIP_MS_MAX, Math.max(0, nowMs - sentMs));

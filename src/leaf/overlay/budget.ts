@@ -1,6 +1,6 @@
 const SECOND_MS = 1000;
 
-/** Allows something at most this many times per second. */
+/** A rate limiter that allows at most `perSecond` operations per second. */
 export class Budget {
   readonly #perSecond: number;
   #left: number;
@@ -11,7 +11,7 @@ export class Budget {
     this.#left = perSecond;
   }
 
-  /** False when it has happened too often in this second. */
+  /** Counts one operation. Returns false when the budget of the current second is already used up. */
   spend(nowMs: number): boolean {
     if (nowMs - this.#sinceMs >= SECOND_MS) {
       this.#sinceMs = nowMs;

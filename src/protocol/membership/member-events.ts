@@ -12,7 +12,7 @@ type Change = Pick<ChangeView, 'flags' | 'prevStatus' | 'slot' | 'status'>;
 /** Reports changes of members: to the driver, the layers and the statistics. */
 export class MemberEvents {
   readonly #context: Context;
-  /** Events that the driver wants. Others are only counted. */
+  /** For each event type, whether the driver has subscribed to it. Other events are counted, but not emitted. */
   readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
 
   constructor(context: Context) {
@@ -39,7 +39,7 @@ export class MemberEvents {
     this.#noteStall(slot, flags);
   }
 
-  /** Reports a run of members that have joined through a list, or that have new metadata. */
+  /** Reports the same event for many members at once: joins from a received member list, or metadata updates. */
   onRun(type: 'join' | 'update', slots: Int32Array): void {
     const { config, emit, noteMemberChanges, stats } = this.#context;
     stats.memberEvents[type] += slots.length;

@@ -14,7 +14,7 @@ export class OutboxBuffer {
   readonly starts: number[] = [];
   readonly lengths: number[] = [];
   readonly flags: number[] = [];
-  /** The last message that was sealed without updates. */
+  /** The last sealed datagram without piggybacked updates. It is kept so that SEND.again can reuse it. */
   sealed: Uint8Array = new Uint8Array(0);
 }
 

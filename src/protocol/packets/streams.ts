@@ -19,7 +19,7 @@ export interface ReplyStep {
 
 type Made = Pick<StreamRequest, 'bytes' | 'pack'>;
 
-/** Describes one exchange. */
+/** One request/reply exchange over a stream that we open. */
 export interface Exchange {
   readonly to: Address;
   readonly expectsReply: boolean;
@@ -31,19 +31,22 @@ export interface Exchange {
   /** True when compression would not make the message shorter. */
   readonly isDense?: boolean;
   readonly link?: LinkMessage | undefined;
-  /** Set when the message is our whole state. */
+  /** Set when the message is our full state, as in a push-pull. */
   readonly state?: WantedState;
   /**
-   * Set when the other side's answer may need an answer from us. Returns what to write, and whether one more message is
-   * expected. finish() is called when no more messages are expected.
+   * Handles a reply, in an exchange that has more than one round trip. Returns our next message, and whether another
+   * reply is expected. When none is, finish() is called.
    */
   readonly reply?: (reply: Uint8Array) => SlicedTask<ReplyStep>;
-  /** Gets the last answer (empty when none was expected), or undefined and the error. */
+  /**
+   * Called when the exchange ends. On success, `reply` is the last reply, or empty if none was expected. On failure,
+   * `reply` is undefined and `error` says why.
+   */
   readonly finish: (nowMs: number, reply: Uint8Array | undefined, error: string) => void;
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** If the driver reports nothing, an exchange is given up this long after its deadline, ms. */
+/** An exchange fails this long after its deadline if the driver has still not reported its result, ms. */
 const GRACE_MS = 1000;
 
 /**
@@ -89,8 +92,8 @@ class Request implements StreamRequest {
 }
 
 /**
- * The stream exchanges that we open. They are passed to the driver and matched with its reports. An exchange
- * never lasts longer than its deadline.
+ * Tracks the exchanges on streams that we open. It hands each request to the driver, and matches the driver's results
+ * to the requests. No exchange outlasts its deadline.
  */
 export class Streams {
   readonly #context: Context;

@@ -19,11 +19,11 @@ export class Suspicion {
   readonly minMs: number;
   readonly maxMs: number;
   /**
-   * Number of confirmations that reduce the duration to its minimum. 0 = it is at its minimum from the start.
+   * The number of confirmations at which the timeout reaches `minMs`. With 0, the timeout is `minMs` from the start.
    */
   readonly wanted: number;
   readonly accuser: string;
-  /** The members that have confirmed it. */
+  /** The members other than `accuser` that have confirmed the suspicion. */
   #others: Set<string> | undefined;
   #confirmations = 0;
   #deadlineMs: number;
@@ -45,11 +45,13 @@ export class Suspicion {
   hasCrashed = false;
   /** True when the deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
-  /** True when the timer of a reminder has fired late. */
+  /** True when the timer of `remindToken` has fired late, which suggests that this process was paused or busy. */
   wasLate = false;
   /** True when our own probe of the suspect has failed. False when we have only heard of the suspicion from others. */
   isOwn = false;
-  /** True once the suspect has failed to answer us, in a probe or in the check of an accusation. */
+  /**
+   * True once we have seen the suspect fail to answer: in our own probe, or when we verified an accusation by others.
+   */
   isChecked = false;
 
   /**
@@ -80,8 +82,8 @@ export class Suspicion {
   }
 
   /**
-   * Adds an accuser. Returns true when it counts. Then the deadline has come closer, and the accusation
-   * should be passed on.
+   * Records that another member also suspects the suspect. Returns true when this counts as a new confirmation. In that
+   * case the deadline has moved closer, and the caller should gossip the accusation.
    */
   confirm(nowMs: number, accuser: string): boolean {
     if (this.#confirmations >= this.wanted || accuser === this.accuser || this.#others?.has(accuser)) return false;
@@ -105,14 +107,14 @@ export type SuspicionOutcome = 'waiting' | 'answered' | 'failed' | 'left';
 
 /** One event in the course of a suspicion. */
 export interface SuspicionStep {
-  /** On the engine's clock. */
+  /** When the step happened, on the engine's clock. */
   readonly atMs: number;
   /**
    * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member suspects it.
    * The other kinds end the suspicion.
    */
   readonly kind: 'unanswered' | 'suspected' | 'confirmed' | Exclude<SuspicionOutcome, 'waiting'>;
-  /** The member that said so. */
+  /** The member that reported this step. */
   readonly by: string;
   /** How much time the suspect still has to answer after this step, in ms. */
   readonly leftMs: number;

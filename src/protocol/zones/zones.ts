@@ -19,7 +19,7 @@ interface Zone {
   readonly name: string;
   /** The number of the zone's members, of any status. */
   size: number;
-  /** The oldest living members, the oldest first; undefined until they are needed. */
+  /** The slots of the zone's relays: its oldest living members, the oldest first. Computed on demand. */
   relays: readonly number[] | undefined;
 }
 
@@ -34,14 +34,16 @@ export class Zones implements ZoneScope {
   readonly #members: TableView;
   readonly #unverified: UnverifiedMembers;
   readonly #prng: Prng;
-  /** The bit of the layer `zones`, which every member with a zone announces. */
+  /** The bit of the layer `zones` in a member's bit mask of layers. Every member that has a zone sets it. */
   readonly #layerBit: number;
   readonly #profileZones: ProfileZones;
   readonly #zones = new Map<string, Zone>();
   readonly #byId: (Zone | undefined)[] = [undefined, undefined];
   /** The id of each slot's zone. No object is kept per member, because one thread may run thousands of engines. */
   #idAt: Int32Array = new Int32Array(0);
-  /** The first `#nearCount` entries are the slots in our scope, in any order. */
+  /**
+   * The slots of the members that we probe and gossip with (see has()), unordered. Only `#nearCount` entries are used.
+   */
   #near: Int32Array = new Int32Array(0);
   #nearCount = 0;
   #own: Zone | undefined;
@@ -75,7 +77,10 @@ export class Zones implements ZoneScope {
     return id !== FREE && (id === NO_ZONE || this.#own === undefined || id === this.#own.id);
   }
 
-  /** Members without a zone may be anywhere. */
+  /**
+   * True when the member is in our zone, or we have no zone. A member without a zone may be anywhere, so it is not near
+   * to a node that has one.
+   */
   isNear(slot: number): boolean {
     return this.#own === undefined || this.#idAt[slot] === this.#own.id;
   }
@@ -98,8 +103,9 @@ export class Zones implements ZoneScope {
   }
 
   /**
-   * A member's failure is decided only by the members of its own zone. Members of other zones merely pass that decision
-   * on. Accusations by members without a zone do not count, because those members may be far away.
+   * True when a suspect or dead message from `accuser` about `subject` should be accepted. Only the members of the
+   * subject's own zone decide that it has failed, and other zones merely forward their decision. Accusers without a
+   * zone are ignored, because they may be far away.
    */
   believes(kind: number, subject: number, accuser: number): boolean {
     const zone = this.#zoneIn(subject);
@@ -267,7 +273,7 @@ export class Zones implements ZoneScope {
   }
 }
 
-/** The array, or a longer copy if it has no such index. */
+/** Returns `array` if `index` is within its bounds, and otherwise a longer copy that has room for `index`. */
 function withRoomFor(array: Int32Array, index: number): Int32Array {
   if (index < array.length) return array;
   const longer = new Int32Array(Math.max(16, 2 * index));

@@ -25,7 +25,7 @@ export async function bodyOf(request: Request, given: unknown): Promise<Body> {
 }
 
 function isStream(body: unknown): boolean {
-  // Bun also takes an async generator function.
+  // Bun's fetch() also accepts an async generator function as a streaming body.
   return typeof body === 'function' || Symbol.asyncIterator in Object(body);
 }
 

@@ -22,7 +22,9 @@ export interface Writer {
   wallMs(): number;
 }
 
-/** The time of the simulation, and when a write that is made now must have arrived everywhere. */
+/**
+ * `nowMs()` is the simulated time. `dueMs()` is the deadline by which a write made now must have reached all replicas.
+ */
 export interface SoakClock {
   nowMs(): number;
   dueMs(): number;
@@ -36,7 +38,7 @@ export class Workload {
   readonly #plan: SoakPlan;
   readonly #random: Prng;
   readonly #clock: SoakClock;
-  /** For each write that may leave a tombstone, the time at which it does so, ms. */
+  /** The times at which tombstones are created, ms: one for each write that deletes, expires or replaces a record. */
   #endsMs: number[] = [];
   /** The replicas that have added to the counter. Each of them leaves one record in the map. */
   readonly #counterParts = new Set<ClusterMap>();
@@ -48,9 +50,9 @@ export class Workload {
     this.#clock = clock;
   }
 
-  /** The most values that a replica may hold. */
+  /** The upper bound on the number of values in a replica. */
   get valuesMax(): number {
-    // A set and a register each hold one extra tag while a new tag replaces an old one.
+    // `ELEMENTS + 1`: each set element and the register may hold one extra record while a write replaces the old one.
     return this.model.ids().length + this.#counterParts.size + ELEMENTS + 1;
   }
 
@@ -79,7 +81,7 @@ export class Workload {
         this.#set(writer, 'renewed', value, RENEWED_MS);
         break;
       case 4:
-        // Jobs with unique ids.
+        // Add a job under a unique key to this member's own records. Case 5 deletes the jobs again.
         this.#write(writer, `own/${name}/${value}`, value, () => map.own.set(value, value));
         break;
       case 5:
@@ -137,7 +139,7 @@ export class Workload {
     if (value === undefined || ttlMs !== undefined || replacesTag) this.#endsMs.push(nowMs + (ttlMs ?? 0));
   }
 
-  /** True when the map may refuse this write. It may refuse only a new value, and only when it is full of values. */
+  /** True when ERR_MAP_LIMIT is a legitimate answer to this write: the write adds a value, and the map may be full. */
   #mayBeRefused({ map }: Writer, id: string, value: string | undefined): boolean {
     if (value === undefined || (id === 'register' && map.register(CRDT).values().length > 0)) return false;
     const isOwnFull = id.startsWith('own/') && [...map.own.entries()].length >= LIMITS.ownRecords;

@@ -4,7 +4,7 @@ import type { Process, Step, Timeline } from './timeline.ts';
 /** Virtual time advances by at most this much before the real event loop gets a turn, ms. */
 const SLICE_MS = 1000;
 
-/** Somebody who waits for a condition or for a virtual time. */
+/** A pending wait() call. It resolves when `condition` is true, or when virtual time reaches `endMs`. */
 interface Wait {
   readonly endMs: number;
   readonly condition: () => boolean;
@@ -12,15 +12,15 @@ interface Wait {
   readonly fail: (error: unknown) => void;
 }
 
-/** A call for which a node's program waits. When the node's process ends, nobody waits any more. */
+/** A pending during() call: a promise that a node's program awaits. It is dropped when the node's process ends. */
 interface Call {
   readonly node: Process;
   readonly life: number;
 }
 
 /**
- * Advances virtual time, but only while somebody waits for it to pass. Whenever the program under test has received
- * something, the real event loop runs once before time continues, so that all promises that can settle do so. The
+ * Advances virtual time, but only while a wait() or during() call is pending. Whenever the program under test has
+ * received input, the real event loop runs once before time advances further, so that pending promises can settle. The
  * program therefore acts at the right virtual moment, and in the same order in each run.
  */
 export class Flow {
@@ -39,7 +39,8 @@ export class Flow {
       life: 0,
       run: () => {
         timeline.in(tickMs, step);
-        // We cannot tell whether one of the test's timers has fired, so assume that one has.
+        // `tick` may fire one of the test's timers, and we cannot tell whether it does. So count each tick as input,
+        // which lets promises settle before time advances further.
         this.onInput();
         tick(tickMs);
       },
@@ -60,7 +61,7 @@ export class Flow {
     });
   }
 
-  /** Lets time pass until the promise settles. The program of `node` is the one that waits for it. */
+  /** Advances virtual time until `promise` settles, or until the process of `node`, which awaits it, ends. */
   during<T>(node: Process, promise: Promise<T>): Promise<T> {
     const call: Call = { node, life: node.life };
     this.#calls.add(call);
@@ -73,7 +74,7 @@ export class Flow {
   #start(): void {
     if (this.#isFlowing) return;
     this.#isFlowing = true;
-    // First finish everything that needs no time.
+    // Start in the next turn of the event loop, so that pending promises settle before virtual time advances.
     atNextTurn(this.#step);
   }
 

@@ -48,15 +48,15 @@ export interface ExchangeReport {
   readonly isOpener: boolean;
   /** True when the exchange was finished. Otherwise it was interrupted, and the received records are kept. */
   readonly isComplete: boolean;
-  /** Why it was interrupted. */
+  /** Why the exchange was interrupted; undefined when it completed. */
   readonly problem: string | undefined;
   /** The messages and records that were exchanged. */
   readonly stats: ConversationStats;
-  /** The number of round trips: half the number of messages for which one side had to wait. */
+  /** The number of round trips, counted as the number of times that it was this node's turn to send. */
   readonly roundTrips: number;
   /** How long the exchange took, ms. */
   readonly durationMs: number;
-  /** True when the strategy may not have found every difference. */
+  /** True when the strategy may have missed differences, so that a full comparison of all records must follow. */
   readonly needsFull: boolean;
 }
 
@@ -73,7 +73,7 @@ interface Exchange {
   turns: number;
   /** Received messages that are not handled yet. */
   readonly inbox: Uint8Array[];
-  /** True when we have sent a reply, and next() may return further messages. */
+  /** True while `conversation.next()` may still return further messages of our current reply. */
   isSending: boolean;
   /** `outbox` holds the messages that wait to be sent. `isStreamOpen` is true while a batch is being written. */
   outbox: Uint8Array[];
@@ -97,7 +97,7 @@ export interface ExchangeOptions {
   /** Called for each record that an exchange sends. */
   readonly sending?: (slot: number) => void;
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
-  /** True for a member that reads packed messages. */
+  /** True when the peer supports compressed messages (see packMessage()). */
   readonly doesUnpack: (peer: string) => boolean;
 }
 
@@ -136,7 +136,7 @@ export class Exchanges {
     return [...this.#exchanges.values()].some((exchange) => exchange.peer === peer);
   }
 
-  /** The member whose exchange the next work() belongs to. */
+  /** The peer of the exchange that the next call of work() will advance. */
   get nextPeer(): string | undefined {
     return this.#ready[0]?.peer;
   }
@@ -222,7 +222,7 @@ export class Exchanges {
     else exchange.retransmission.sentStreams(nowMs, this.#head(exchange, 0).toBytes());
   }
 
-  /** Does a piece of work. Returns false when there is none. */
+  /** Advances the next ready exchange by one step. Returns true when more work is waiting. */
   work(nowMs: number): boolean {
     const exchange = this.#ready.shift();
     if (!exchange) return false;
@@ -258,7 +258,7 @@ export class Exchanges {
   }
 
   #accept(nowMs: number, peer: string, id: number, flags: number, body: Uint8Array): Exchange | undefined {
-    // The first message comes after id, flags and its length. Its first byte names the strategy.
+    // Skip the id and the flags (5 bytes), and read the first message. Its first byte is the id of the strategy.
     const input = new MessageReader(body);
     input.bytes(5);
     const first = input.bytes(input.varint());
@@ -327,7 +327,10 @@ export class Exchanges {
     else if (turn.isDone) this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.over).toBytes());
   }
 
-  /** Sends the first message of our turn. It goes as a packet if it is small and no further messages follow it. */
+  /**
+   * Starts our reply with `message`. If that is the whole reply and fits into a packet, it is sent as one. Otherwise
+   * the reply is queued for a stream.
+   */
   #reply(nowMs: number, exchange: Exchange, message: Uint8Array, isOneWay: boolean): void {
     exchange.turns++;
     const second = exchange.conversation.next(nowMs);
@@ -353,7 +356,7 @@ export class Exchanges {
     this.#ready.push(exchange);
   }
 
-  /** Asks for further messages of a turn until a batch is full. */
+  /** Adds the next message of our reply to the outbox, or flushes the outbox if it already holds a full batch. */
   #fill(nowMs: number, exchange: Exchange): void {
     const waiting = exchange.outbox.reduce((sum, { length }) => sum + length, 0);
     if (waiting >= BATCH_BYTES) {

@@ -11,10 +11,11 @@ export const HEALING_MS = 5000;
 const HEALED_LOAD_MS = 1500;
 const POLL_MS = 100;
 /**
- * The time from a new host's start until it stalls, ms. At that moment the other hosts have only just learned of it.
+ * The delay between a new host's start and its injected stall, ms. By then the other hosts have only just learned of
+ * the new host.
  */
 const START_MS = 2;
-/** The key whose row the fault `lock` holds. */
+/** The actor key whose database row is locked during a `lock` fault. */
 export const LOCKED_KEY = walletKey(0);
 
 export interface DatabaseFault extends Omit<HostFault, 'kind'> {
