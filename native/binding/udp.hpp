@@ -172,9 +172,9 @@ class UdpSocket : public Handle<UdpSocket> {
   }
 
  private:
-  /// The data that the event loop uses. libuv needs a handle until its close callback has run. At that time
-  /// the JavaScript object may be gone (collected, or its worker terminated). So this struct has its own
-  /// lifetime, and the callback frees it.
+  /// The data that the event loop uses. It must live until libuv has run the close callbacks of its handles, and by
+  /// then the JavaScript object may be gone (collected, or its worker terminated). So it is allocated separately, and
+  /// on_closed() frees it.
   struct State {
     io::UdpSocket socket;
     io::Heartbeats heartbeats{socket};
@@ -277,7 +277,7 @@ class UdpSocket : public Handle<UdpSocket> {
         napi_delete_reference(state->env, state->callback);
         if (state->heartbeat_table != nullptr) napi_delete_reference(state->env, state->heartbeat_table);
       }
-      // At teardown the environment frees the references itself. Removing the hook tells Node that our cleanup is done.
+      // Removing the hook tells Node that our cleanup is done. (At teardown, Node itself frees the references above.)
       napi_remove_async_cleanup_hook(state->hook);
       ::operator delete(state->memory);
       ::operator delete(state->timer);
@@ -322,8 +322,8 @@ class UdpSocket : public Handle<UdpSocket> {
         return;
       }
       if (napi_make_callback(env, nullptr, receiver, function, 1, &argument, nullptr) != napi_pending_exception) return;
-      // No JavaScript caller is waiting, so an exception in the callback becomes an uncaught one. While a
-      // worker is being terminated there is no exception to report.
+      // The callback has thrown, and there is no JavaScript caller to catch the exception, so report it as uncaught.
+      // While a worker is being terminated there is no exception to report.
       napi_value error = nullptr;
       if (napi_get_and_clear_last_exception(env, &error) == napi_ok) napi_fatal_exception(env, error);
     }

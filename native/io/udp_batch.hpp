@@ -214,7 +214,7 @@ class UdpSocket {
     /// How many descriptors were processed, starting at descriptor 0. This is fewer than requested when the socket's
     /// send buffer is full.
     uint32_t taken;
-    /// How many of them have a negative result.
+    /// How many of the `taken` descriptors could not be sent. Their result is negative.
     uint32_t failed;
   };
 

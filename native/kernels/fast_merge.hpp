@@ -13,7 +13,7 @@
 
 namespace hearsay::kernels {
 
-/// Empty when the range is not inside the codec's arena.
+/// Returns `length` bytes at `offset` in the codec's arena, or an empty span when that range is out of bounds.
 inline std::span<const uint8_t> bytes_or_none(const RecordView& view, uint32_t offset, uint32_t length) {
   return view.is_inside(offset, length) ? view.bytes(offset, length) : std::span<const uint8_t>{};
 }

@@ -257,7 +257,7 @@ class MemberTable {
                    view.bytes(record.ip_offset, record.ip_length), view.bytes(record.data_offset, record.data_length));
   }
 
-  /// The status that a record claims for its member; kNothing for records that claim nothing.
+  /// The status that a record reports for its member; kNothing when the record reports no valid status.
   static uint32_t claim_of(const Record& record) {
     using namespace layout;
     switch (record.kind) {
@@ -324,21 +324,21 @@ class MemberTable {
     const bool is_self = rows_.word(table::selfSlot) == 0 ? is_bootstrap : (!is_created && rows_.is_self(slot));
     // 1. After we have left we stay left.
     if (is_self && rows_.word(table::leaving) != 0) return need::none;
-    // 2. Ignore impossible versions. (Step 3, the filter, is done by the engine.)
+    // 2. Ignore a record with invalid protocol versions. (The engine does step 3, the filter.)
     if (record.vsn_length >= 3 && (record.vsn[0] == 0 || record.vsn[1] == 0 || record.vsn[0] > record.vsn[1])) {
       return need::none;
     }
     if (!has_profile(view, record)) return need::none;
     const auto ip = view.bytes(record.ip_offset, record.ip_length);
-    // A shortcut: nearly everything in a push/pull is known already. The steps below would have the same
-    // result.
+    // Shortcut for a known member at the same address and with no higher incarnation, like nearly all in a push/pull.
+    // The steps below would have the same result.
     if (!is_created && !is_self && record.number <= rows_.row(slot).incarnation &&
         Profile(profiles_->bytes(rows_.row(slot).profile_id)).is_at(port_of(record), ip)) {
       return add_details(slot, view, record, index);
     }
     compose(view, record);
 
-    // 4. An unknown name.
+    // 4. If the name is unknown, create a row for it.
     if (is_created) {
       if (!is_self && !is_compatible_with_us()) return need::none;
       const uint32_t missing = create_row(name, found, slot);
@@ -351,7 +351,7 @@ class MemberTable {
     uint32_t update_flags = (is_self ? update_flag::self : 0) | (is_bootstrap ? update_flag::bootstrap : 0);
     uint32_t flags = is_created ? change_flag::created : 0;
 
-    // 5. A new address.
+    // 5. If the address has changed, report a conflict unless the member may move.
     if (!is_created && !draft_.is_same_address(known)) {
       if (!may_move(now_ms, row)) {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
@@ -371,7 +371,7 @@ class MemberTable {
     const bool is_leap = incarnation != record.number;
     if (is_leap && now_ms < rows_.leap_ms()) return need::none;
     const Precedence precedence = supersedes(known_status, known_incarnation, status::alive, incarnation, update_flags);
-    // A new row counts as one change, also when it stays dead.
+    // A new row starts as dead. If the record is not accepted, the row stays dead, but still counts as a change.
     if (is_created && precedence != Precedence::accept) rows_.mark_changed();
     if (precedence == Precedence::refute ||
         (precedence == Precedence::refute_if_different &&

@@ -72,8 +72,8 @@ class Fixture {
   void set(uint32_t offset, uint32_t value) { memory_.set(offset, value); }
   uint32_t get(uint32_t offset) const { return memory_.get(offset); }
 
-  /// Every span of every record must be inside the received data or the scratch. Everything unused must be
-  /// zero.
+  /// Checks the decoded records. Every byte range that they refer to must lie inside the received data or the scratch
+  /// area, and all unused memory must be zero.
   void check(uint32_t count) {
     using namespace layout;
     const uint32_t scratch_top = get(codec::scratchTop);
@@ -85,7 +85,7 @@ class Fixture {
       check_span(get(at + record::fromOffset), get(at + record::fromLength));
       check_span(get(at + record::ipOffset), get(at + record::ipLength));
       check_span(get(at + record::dataOffset), get(at + record::dataLength));
-      // For records of members this word contains their layers.
+      // Only pings have a source IP. In a record about a member, `sourceIpOffset` holds the member's layers instead.
       const uint32_t kind = memory_.data()[at + record::kind];
       if (kind == message::ping || kind == message::indirectPing)
         check_span(get(at + record::sourceIpOffset), memory_.data()[at + record::sourceIpLength]);
@@ -213,7 +213,8 @@ Bytes wrap(Random& random, kernels::PacketCodec& codec, const std::vector<Bytes>
   }
 }
 
-/// Puts layers around messages, and sometimes damages them. Random bytes would never have a correct checksum.
+/// Picks a message, wraps it in random envelopes (compound, compression, checksum), and sometimes damages it. Purely
+/// random mutation would never produce a correct checksum.
 Bytes mutate(Random& random, const std::vector<Bytes>& corpus) {
   static const std::vector<Bytes> kSeeds = seeds();
   static const auto kCodec = std::make_unique<kernels::PacketCodec>();
@@ -233,8 +234,8 @@ Bytes mutate(Random& random, const std::vector<Bytes>& corpus) {
 
 extern "C" std::size_t LLVMFuzzerMutate(uint8_t* bytes, std::size_t length, std::size_t capacity);
 
-/// Mostly uses the mutations of libFuzzer. Sometimes it adds a layer around the input, or puts pieces of
-/// messages into it.
+/// Seven times out of eight this uses libFuzzer's own mutations. Otherwise it calls mutate(), which wraps the input in
+/// envelopes or inserts pieces of messages into it.
 extern "C" std::size_t LLVMFuzzerCustomMutator(uint8_t* bytes, std::size_t length, std::size_t capacity,
                                                unsigned int seed) {
   if (seed % 8 != 0) return LLVMFuzzerMutate(bytes, length, capacity);

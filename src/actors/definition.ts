@@ -9,8 +9,8 @@ const MAILBOX = 1024;
 const COUNT = 256;
 const STORED_IDLE_MS = 300_000;
 /**
- * The default `takeoverMs` without a store. A takeover then loses state, so a pause or a short partition must not cause
- * one.
+ * The default `takeoverMs` for actors without a store. Their state is lost when another host takes over, so the wait
+ * must outlast a process pause or a short partition.
  */
 const MEMORY_TAKEOVER_MS = 10_000;
 const INT32_MAX = 2 ** 31 - 1;

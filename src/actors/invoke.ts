@@ -30,7 +30,7 @@ export interface Invocation {
   readonly run: Run;
 }
 
-/** Throws or rejects with the program's exception, or a Refusal. */
+/** Runs the requested method on an actor's state. Throws or rejects with the method's exception, or with a Refusal. */
 export function invoke(invocation: Invocation, stored: StoredActor | undefined): Effect | Promise<Effect> {
   const { host, request, run } = invocation;
   run.alarm = stored?.alarm;
@@ -80,7 +80,7 @@ function apply(
   return deadline.within(`${request.method}()`, result, (overdue) => run.abort(overdue)).then(finish);
 }
 
-/** The state in the format of this host. */
+/** Returns the actor's state as JSON in this host's `version`. Creates a missing state, and migrates an older one. */
 function currentJson({ init, migrate, version }: Definition, key: string, stored: StoredActor | undefined): string {
   if (!stored) return objectJson(init(key), 'init()');
   if (stored.version === version) return stored.json;

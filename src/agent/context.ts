@@ -11,7 +11,7 @@ import type { SavedFiles } from './system/saved-files.ts';
 /** Returns the metrics of one part of the agent. It is called whenever the metrics are read. */
 export type MetricSource = () => readonly Metric[];
 
-/** What the agent's interfaces (HTTP, metrics, handlers) know of it. */
+/** The parts of the agent that its interfaces (HTTP, metrics, handlers) can use. */
 export interface AgentContext {
   readonly cluster: Cluster;
   /** Nodes and services of the whole cluster. */

@@ -15,7 +15,7 @@ const FRAME_COST_BYTES = 128;
 
 export interface InboundPort {
   handler(service: number): Handler | undefined;
-  /** Calls `taken` when the program has the message. */
+  /** Delivers a one-way message to the program, and calls `taken` once the program has received it. */
   message(body: Uint8Array, taken: () => void): void;
   /** Called when the link has something to write, or holds more memory than before. */
   wake(link: Inbound): void;
@@ -27,7 +27,7 @@ export class Inbound extends Channel {
   readonly #port: InboundPort;
   readonly #running: number[] = [];
   #runningBytes = 0;
-  /** Messages that the program has not taken yet. */
+  /** The number of received messages that have not been delivered to the program yet. */
   #undelivered = 0;
   #lastId = 0;
   #isLeaving = false;

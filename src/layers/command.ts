@@ -1,10 +1,10 @@
 /** The commands of a built-in layer: the argument and the answer of each. */
 export type CommandMap<Commands> = { readonly [Name in keyof Commands]: { args: unknown; answer: unknown } };
 
-/** The parameters of Layer.command() after the time. */
+/** The parameters of Layer.command() that follow its first one, the current time. */
 export type AnyCommand = [name: string, args: unknown, answer: (value: unknown) => void];
 
-/** The parameters of one layer's commands. Testing `name` narrows the other two. */
+/** The parameters of one layer's commands, as a union of tuples. Checking `name` narrows `args` and `answer`. */
 export type Command<Commands extends CommandMap<Commands>> = {
   [Name in keyof Commands]: [
     name: Name,

@@ -1,6 +1,6 @@
 /** How far a thread's timers may run ahead of the slowest thread, ms. */
 const SLACK_MS = 30;
-/** The longest time for which they are held back, ms. */
+/** The longest time for which a thread's timers are held back to wait for slower threads, ms. */
 const LAG_MS_MAX = 2000;
 /** Indexes of the values that each thread publishes. */
 const DRAINED = 0;
@@ -22,7 +22,7 @@ export function progressMemory(threads: number): Float64Array {
 export class ThreadProgress {
   readonly #memory: Float64Array;
   readonly #at: number;
-  /** The slowest thread's progress at the last call, and the time of that call. */
+  /** As of the last lagMs() call: the time up to which the slowest thread had read its socket, and the call's time. */
   #slowestMs = 0;
   #calledMs = 0;
   #horizonMs = 0;
@@ -48,14 +48,14 @@ export class ThreadProgress {
   }
 
   /**
-   * The time by which this thread's slice leaders (see SliceLeaders) will have sent their updates. It is set when their
-   * timers fire late.
+   * Publishes until when this thread is busy forwarding updates (see SliceLeaders). It is set when the forwarders'
+   * timers fire late, and makes all threads postpone their periodic work until then.
    */
   set busyUntilMs(ms: number) {
     this.#memory[this.#at + BUSY_UNTIL] = ms;
   }
 
-  /** The latest such time among all threads. */
+  /** The latest `busyUntilMs` that any thread has published. */
   get busyUntilMs(): number {
     return this.#all(BUSY_UNTIL, Math.max);
   }

@@ -1,10 +1,11 @@
-/** How far in the future a time may be, ms; a power of two. */
+/** How far ahead an entry can be scheduled, ms; a power of two. */
 export const WHEEL_SPAN_MS = 4096;
 
 /**
- * A timer wheel with one place for each of the next WHEEL_SPAN_MS ms. Thousands of nodes are due several
- * times a second. In a heap every step would miss the processor's cache; here each entry is written and read
- * once. Entries for the same time keep their order.
+ * A timer wheel with one bucket per ms, for the next WHEEL_SPAN_MS. Entries for the same time keep their order.
+ *
+ * A heap would be slower: thousands of nodes are scheduled several times a second, and each step through a heap would
+ * miss the CPU cache. Here each entry is written once and read once.
  */
 export class Wheel<T> {
   readonly #places: T[][] = Array.from({ length: WHEEL_SPAN_MS }, () => []);

@@ -55,7 +55,7 @@ interface Arrivals {
 
 const allArrivals = new WeakMap<PacketCodec, Arrivals>();
 
-/** Returns the Arrivals of a codec. Engines that share the codec share them too. */
+/** Returns the Arrivals of a codec, creating them on first use. Engines that share a codec get the same object. */
 function arrivalsOf(codec: PacketCodec): Arrivals {
   const arrivals = allArrivals.get(codec) ?? { froms: [], pings: [] };
   allArrivals.set(codec, arrivals);
@@ -79,7 +79,10 @@ export class Inbox {
   /** Number of collected datagrams. It is kept separately, because changing the length of an array is slow in V8. */
   #count = 0;
   #top = 0;
-  /** True when changes were applied before the caller's own call of flush(). That call must then tell it to poll. */
+  /**
+   * True when add() or catchUp() has applied changes. The next flush() then returns true, even without datagrams, so
+   * that its caller polls the engine.
+   */
   #hasApplied = false;
 
   constructor(parts: InboxParts) {
@@ -117,15 +120,16 @@ export class Inbox {
   }
 
   /**
-   * Acts on the updates that the table has merged without the engine (see FastMergedChanges). Call this before anything
-   * else changes the table.
+   * Processes the updates that the table has merged on the fast path, bypassing the engine (see FastMergedChanges).
+   * Call this before anything else changes the table.
    */
   catchUp(nowMs: number): void {
     if (this.#parts.fastMerged.apply(nowMs)) this.#hasApplied = true;
   }
 
   /**
-   * Validates and applies the collected datagrams. Returns false when there is nothing to poll afterwards.
+   * Validates and applies the collected datagrams. Returns false when nothing has happened, so that the caller need not
+   * poll the engine.
    */
   flush(nowMs: number): boolean {
     const count = this.#count;
@@ -157,7 +161,7 @@ export class Inbox {
     return next;
   }
 
-  /** Applies the records of the last index() call, which began with this datagram. */
+  /** Applies the records that the last codec.index() call has parsed, starting with those of datagram `firstPacket`. */
   #apply(nowMs: number, firstPacket: number, records: number): void {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
@@ -231,9 +235,9 @@ export class Inbox {
   }
 
   /**
-   * Looks for senders whose alive message contradicts our row about them at the same incarnation (a "dispute"). Such a
-   * sender has restarted, which comparing digests does not reveal. So we send it our row, and it refutes that row with
-   * a higher incarnation (protocol §19.22).
+   * Handles "disputes": a sender's alive message contradicts our row about it, although both have the same incarnation.
+   * That means the sender has restarted, which comparing digests would not reveal. We send it our row, so that it
+   * refutes the row with a higher incarnation (protocol §19.22).
    */
   #settleDisputes(start: number, end: number): void {
     const { members } = this.#context;
@@ -246,8 +250,8 @@ export class Inbox {
   }
 
   /**
-   * Resends a refutation to an accuser that has missed it, as its accusation at an outdated incarnation shows. Gossip
-   * will not repeat the refutation, so the accuser would otherwise soon declare the accused dead.
+   * An accusation with an outdated incarnation shows that the accuser has missed the refutation. This sends it the
+   * refutation directly. Gossip will not repeat it, so the accuser would otherwise soon declare the accused dead.
    *
    * The accused may be this node or another member. In both cases, `incarnation` is this node's incarnation.
    */

@@ -1,6 +1,6 @@
 import type { Instance } from './types.ts';
 
-/** The instances of one service in the order of their ids. An update reads only those that have changed. */
+/** The instances of one service, sorted by id. update() merges changes in without sorting the whole list again. */
 export class InstanceList {
   #all: Instance[] = [];
   /** How many instances accept calls: altogether, and at each address. */
@@ -26,7 +26,7 @@ export class InstanceList {
     return this.#drainingAt.size > 0 && this.#drainingAt.has(addressOf(instance));
   }
 
-  /** `removed` must be in the list. Sorts `added`. */
+  /** Removes and adds instances. Every instance in `removed` must be in the list. `added` is sorted in place. */
   update(removed: readonly Instance[], added: Instance[]): void {
     for (const instance of removed) this.#count(instance, -1);
     for (const instance of added) this.#count(instance, 1);

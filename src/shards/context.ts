@@ -19,9 +19,9 @@ import type { ShardCounters } from './types.ts';
 
 /** A control message that has not been written to its link within this time is cancelled, ms. */
 const UNSENT_MS = 3000;
-/** Interval at which an unanswered offer checks `isGivenUp`, ms. */
+/** How often we call `isGivenUp()` while we wait for the reply to an offer (a handoff request; see control()), ms. */
 const OFFER_CHECK_MS = 500;
-/** Longest wait for the reply to a survey or a status request, ms. */
+/** The timeout of control messages other than handoff offers, such as status requests, ms. */
 const POLL_MS = 2500;
 /** Minimum interval between two warnings of one kind, ms. The counters still count every occurrence. */
 const WARNING_PAUSE_MS = 10_000;
@@ -73,7 +73,7 @@ export class Context {
     return this.record.stage === STAGE.draining;
   }
 
-  /** Changes the record of this process. */
+  /** Applies `changes` to this process's HostRecord, and publishes the new record to the other members. */
   announce(changes: Partial<HostRecord>): void {
     const record = { ...this.record, ...changes, revision: (this.record.revision ?? 0) + 1 };
     this.record = record;
@@ -98,15 +98,16 @@ export class Context {
     };
   }
 
-  /** Also resolves when the cluster stops. */
+  /** Sleeps for `ms`. Resolves early if the cluster stops. */
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => this.after(ms, resolve, resolve));
   }
 
   /**
-   * Sends a control message, and stores the host record that comes with the reply. An offer has no fixed timeout,
-   * because a large state may take long to transfer. Instead, we wait for its reply until `offer.isGivenUp()` returns
-   * true.
+   * Sends a control message, and stores the host record that comes with the reply.
+   *
+   * `offer` is set when the message hands a shard over. Such a message has no fixed timeout, because a large state may
+   * take long to transfer. Instead, we wait for its reply until `offer.isGivenUp()` returns true.
    */
   control<T>(
     to: string,

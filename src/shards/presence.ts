@@ -3,28 +3,32 @@ import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
 import type { Epoch } from './lineage.ts';
 
-/** The longest time for which calls are held back while this host checks whether it has missed a claim, ms. */
+/**
+ * After its lease has expired, a host holds calls back while it checks whether other hosts have claimed shards in its
+ * absence. This is the longest time for which it holds them, ms.
+ */
 const HOLD_MS = 2500;
 const ASK_AGAIN_MS = 50;
 /**
- * A generation is the number that identifies a claim (see Claims). Its remainder modulo this step is a hash of the
- * claiming host, so that the two sides of a partition use different generations.
+ * Each claim of shards (see Claims) has a number, its generation: round x GENERATION_STEP + a hash of the claiming
+ * host. The hash makes the two sides of a partition use different generations.
  */
 const GENERATION_STEP = 65_536;
 /**
- * A generation is the number of a claim. Its high digits are a hybrid logical clock with this resolution, ms, so that
- * even the generations of hosts that have never met are ordered by time.
+ * The resolution of the hybrid logical clock that forms the high digits of a generation (the number of a claim), ms.
+ * This clock orders generations by time, even those of hosts that have never met.
  */
 const GENERATION_MS = 100;
 
 const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
 
 /**
- * Derives a fencing token from an epoch: a single number that grows with each claim and with each handoff (`moves`).
+ * Derives a fencing token from an epoch: a single number that grows with each claim (`generation`) and with each
+ * handoff (`moves`).
  *
- * Appending `moves` to the generation as further digits would exceed the safe integers. Instead we halve the
- * generation's remainder modulo GENERATION_STEP, which is a hash of the claiming host. That frees at least half of the
- * step, and `moves` is added in that space.
+ * Appending `moves` as further digits would exceed the safe integers, so we make room in the generation's low digits.
+ * These (generation % GENERATION_STEP) are only a hash of the claiming host. Halving them leaves at least half of the
+ * step free for `moves`.
  */
 export function fencingToken([generation, moves]: Epoch): number {
   return generation - Math.ceil((generation % GENERATION_STEP) / 2) + moves;
@@ -38,7 +42,7 @@ export function fencingToken([generation, moves]: Epoch): number {
 export class Presence {
   /** The highest generation that this host has seen. */
   generation = 0;
-  /** How often the lease has run out. */
+  /** The number of times that this host's lease has expired. */
   lapses = 0;
   /** The total length of the host's latest absence, ms: the time that its lease went without renewal. */
   absenceMs = 0;
@@ -46,8 +50,9 @@ export class Presence {
   readonly #lease: Lease;
   readonly #onDecided: (isInDoubt: boolean) => void;
   /**
-   * The highest generation that cannot be a missed claim: either its claim surveyed this host, or the check after a
-   * lapse of the lease has dealt with it.
+   * The highest generation (claim number) that this host has accounted for: it took part in that claim, or it learned
+   * of the claim and has already checked the consequences. A higher generation may belong to a claim that it has
+   * missed.
    */
   #observed = 0;
   #isConfirmed = true;
@@ -65,12 +70,15 @@ export class Presence {
     return this.#lease.isValid && this.#isConfirmed;
   }
 
-  /** True while calls are held, because it is not decided yet whether the open copies stay open. */
+  /**
+   * True while calls are held back after the lease has expired, until we know whether this host may keep serving its
+   * shards.
+   */
   get isHolding(): boolean {
     return !this.isConfirmed && this.#hold !== undefined;
   }
 
-  /** Calls `run` once it is decided whether the open copies stay open. Use it only while `isHolding` is true. */
+  /** Calls `run` when calls are no longer held back (see endHold()). Use it only while `isHolding` is true. */
   whenDecided(run: () => void): void {
     this.#hold?.waiting.push(run);
   }
@@ -81,13 +89,13 @@ export class Presence {
     else this.generation = Math.max(this.generation, generation);
   }
 
-  /** Records the generation of a claim that has surveyed this host. */
+  /** Records the generation (number) of a claim, and marks that claim as one that this host has not missed. */
   observe(generation: number): void {
     this.generation = Math.max(this.generation, generation);
     this.#observed = Math.max(this.#observed, generation);
   }
 
-  /** The generation for a claim of this host. */
+  /** Allocates the generation (number) for a new claim by this host. It is higher than every generation seen so far. */
   nextGeneration(): number {
     const { clock, port } = this.#context;
     const round = Math.max(roundOf(this.generation) + 1, Math.floor(clock.wallMs() / GENERATION_MS));
@@ -95,7 +103,10 @@ export class Presence {
     return this.generation;
   }
 
-  /** Lets the waiting calls go on. */
+  /**
+   * Stops holding calls back, and resumes the waiting ones. `isInDoubt`: other hosts may have claimed this host's
+   * shards while it was away.
+   */
   endHold(isInDoubt: boolean): void {
     const hold = this.#hold;
     this.#hold = undefined;
@@ -135,7 +146,10 @@ export class Presence {
     else this.#onDecided(false);
   }
 
-  /** Resolves with whether this host has missed a claim; undefined when too few hosts have replied. */
+  /**
+   * Asks the other hosts whether shards were claimed while this host was away. Resolves with true if so, and with
+   * undefined when too few hosts have replied to tell.
+   */
   #poll(renewedMs: number): Promise<boolean | undefined> {
     const context = this.#context;
     const { needed } = this.#lease;

@@ -4,19 +4,22 @@ import type { Host, View } from './hosts.ts';
 
 /** A shard is closed for a handoff only if its receiver has replied within this time, ms. */
 const FRESH_MS = 250;
-/** A receiver is skipped when it has been silent, or without its quorum or its store, for this long, ms. */
+/**
+ * A receiver counts as stuck, and handoffs skip it, when it has not been ready for this long, ms. It may be silent, or
+ * lack its quorum or its store.
+ */
 const STUCK_MS = 2000;
-/** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
+/** The pause between pings to a receiver that is not ready, ms. STUCK_PING_MS applies once it is stuck (STUCK_MS). */
 const PING_MS = 50;
 const STUCK_PING_MS = 500;
 /**
- * After a receiver's `gain` has failed, we test the receiver again with a single shard. The pause before each such
- * trial doubles in this range, ms.
+ * When a receiver's `gain` callback has failed to open a shard, we later retry with a single shard, as a trial. The
+ * pause before each trial doubles, from TRIAL_MIN_MS up to TRIAL_MAX_MS.
  */
 const TRIAL_MIN_MS = 2000;
 const TRIAL_MAX_MS = 300_000;
 
-/** From best to worst. */
+/** How well a receiver can accept shards, from best to worst. */
 export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as const;
 
 /** Another host as the destination of handoffs: its queue, and whether it can take shards. */
@@ -24,13 +27,13 @@ export class Receiver {
   readonly host: Host;
   condition: number = CONDITION.good;
   /**
-   * Copies that wait for their handoff. Those that another host may have replaced (copies in doubt) are in
-   * `doubtQueue`, and are sent even if the receiver is not ready.
+   * The shard copies that wait to be handed to this receiver. Copies that another host may have replaced wait in
+   * `doubtQueue` instead, and are sent even if the receiver is not ready.
    */
   queue: Copy[] = [];
   doubtQueue: Copy[] = [];
   running = 0;
-  /** Bytes of the offers that have no reply yet. */
+  /** The total size of the handoffs that this receiver has not answered yet, bytes. */
   offeredBytes = 0;
   repliedMs = Number.NEGATIVE_INFINITY;
   readonly #context: Context;
@@ -59,7 +62,7 @@ export class Receiver {
     return false;
   }
 
-  /** False while a failing receiver waits for its next trial. */
+  /** False when the receiver has failed to open a shard, and the pause before the next attempt is not over yet. */
   get isWorthTrying(): boolean {
     return this.condition !== CONDITION.failing || this.#isTrialDue;
   }

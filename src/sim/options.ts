@@ -8,13 +8,13 @@ import type { NetworkOptions } from './network/network.ts';
 /** Options of a Simulation. */
 export interface SimulationOptions {
   /**
-   * Determines everything: network, nodes and order. Two runs with the same seed and the same calls do the
-   * same, with either backend. Default 1.
+   * Seeds all randomness: of the network, the nodes and the order of events. Two runs with the same seed and the same
+   * calls behave identically, with either backend. Default 1.
    */
   readonly seed?: number | undefined;
   /** Settings of all nodes. The default is that of a Cluster. */
   readonly profile?: ProfileName | undefined;
-  /** Changes of the profile for all nodes. */
+  /** Overrides individual settings of the profile, for all nodes. */
   readonly tuning?: Overrides<EngineConfig> | undefined;
   /**
    * More layers for all nodes: your own (docs/layers.md) as `[{ kind, options }]`, and
@@ -55,15 +55,15 @@ export interface SimulationOptions {
 
 /** Options of one simulated node. */
 export interface NodeOptions {
-  /** Changes for this node only. */
+  /** Overrides individual settings of the profile, for this node only. */
   readonly tuning?: Overrides<EngineConfig> | undefined;
   /** Its metadata, as in the options of a Cluster. */
   readonly meta?: Uint8Array | undefined;
-  /** Instead of `meta`, as in the options of a Cluster. */
+  /** The node's metadata as key-value tags, as in the options of a Cluster. Use it instead of `meta`. */
   readonly tags?: Tags | undefined;
   /** Its zone, as in the options of a Cluster. */
   readonly zone?: string | undefined;
-  /** Names or addresses of nodes. Each of its processes joins through them, as a Cluster does. Default none. */
+  /** Names or addresses of the nodes through which this node joins at each start, as a Cluster does. Default none. */
   readonly seeds?: readonly string[] | undefined;
   /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
   readonly lacks?: readonly string[] | undefined;

@@ -56,7 +56,7 @@ export interface MapStats extends StoreStats, ReplicaStats {
   readonly records: number;
   /** Number of tombstones and expired values that wait to be collected. */
   readonly tombstones: number;
-  /** Number of dormant tombstones. */
+  /** Number of dormant tombstones: those kept after all members have seen them (see the option `retentionSites`). */
   readonly dormant: number;
   /** Bytes of all keys and values. */
   readonly bytes: number;
@@ -80,7 +80,7 @@ export interface Namespace {
 
 /** A value with its origin. */
 export interface MapRecord {
-  /** The shared key. */
+  /** The key. For a value in a node's namespace, it begins with that node's name and a slash. */
   readonly key: string;
   /** Its value. */
   readonly value: Uint8Array;
@@ -288,15 +288,15 @@ export class ReplicatedMap {
     this.#conflictHandler = handler;
   }
 
-  /** Compares with a member now. `report` is called with the result. */
+  /** Starts an anti-entropy exchange with a member now. `report` is called with the result. */
   exchange(member: string, report?: (report: ExchangeReport) => void): void {
     this.#assertOpen();
     this.#replica.exchange(this.#node.now(), member, report);
   }
 
   /**
-   * Calls `done` when this copy was compared with three members since it was opened, or with all when there are fewer.
-   * The argument of `done` is the number of those members, 0 when this node is alone.
+   * Calls `done` once this replica has synced with three members since it was opened, or with all members if there are
+   * fewer. `done` gets the number of those members, 0 when this node is alone.
    */
   synced(done: Synced): void {
     this.#assertOpen();
@@ -388,7 +388,10 @@ export class ReplicatedMap {
     };
   }
 
-  /** True when this copy knows of all deletions since the oldest restored snapshot was taken. */
+  /**
+   * True when this replica cannot have missed a deletion made after a restored snapshot was taken (the oldest one, if
+   * several were restored). Also true when none was restored.
+   */
   get knowsDeletionsSinceSnapshot(): boolean {
     const { restoredMs } = this.#replica;
     return restoredMs === 0 || this.#replica.historyMs(this.#node.now()) <= restoredMs;

@@ -32,11 +32,11 @@ export interface HeartbeatOffload {
    * This is called a renewal. Returns false for any other datagram.
    */
   renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean;
-  /** The digest of the last renewal, if there was one since the last call. */
+  /** Returns the digest in the last heartbeat that renew() has consumed; undefined if none since the last call. */
   takeDigest(): number | undefined;
   /**
-   * Sets the ack with which the addon's socket answers plain pings. `start` is the encoded ack up to its sequence
-   * number, and the socket appends the number of each ping. With an empty `start`, the socket answers no pings.
+   * Gives the native addon's socket a template, with which it acks routine pings without the engine. `start` is the
+   * encoded ack up to the sequence number, which the socket appends for each ping. An empty `start` turns this off.
    */
   offerAck(start: Uint8Array): void;
   /**

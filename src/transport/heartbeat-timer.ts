@@ -2,14 +2,14 @@ import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import type { HeartbeatTable } from './heartbeat-table.ts';
 
-/** A heartbeat table, and its owner. */
+/** A heartbeat table, with the clock and the alarm callback that are needed to run it. */
 export interface Heartbeats {
   readonly board: HeartbeatTable;
   /** The clock of the engines, in whole ms. */
   now(): number;
   /**
-   * Called for an alarm of HeartbeatTable.tend(). The call is repeated until endSilence() has been called for each
-   * overdue row.
+   * Called when an expected heartbeat is overdue, or HeartbeatTable.tend() has run late. The call is repeated until
+   * endSilence() has been called for each overdue row.
    */
   alarm(): void;
 }
@@ -19,7 +19,10 @@ const afterUnreferenced: Clock['after'] = (ms, run) => {
   return () => clearTimeout(timer);
 };
 
-/** Runs a heartbeat table for node:dgram, as the addon's socket does itself. Returns the function that stops it. */
+/**
+ * Drives a heartbeat table with a JavaScript timer. This is for node:dgram, because the native addon's socket has a
+ * timer of its own. Returns a function that stops the timer.
+ */
 export function pollByTimer(
   { board: heartbeatTable, now, alarm }: Heartbeats,
   send: (row: number, to: Address, packet: Uint8Array) => void,

@@ -4,14 +4,14 @@
  *   length u16, little-endian | message | length | message ...
  */
 
-/** Longest batch. It fits into one record of a link. */
+/** The maximum size of a batch, bytes. It fits into one record, the unit in which a link sends (RECORD_DATA_BYTES). */
 export const BATCH_BYTES_MAX = 250 * 1024;
 /**
- * Longest batch that fits into one datagram, leaving room for names, label and encryption. A single message above this
- * size is never batched.
+ * The maximum size of a batch that has to fit into one datagram, leaving room for names, label and encryption. A single
+ * message above this size is never batched.
  *
- * A batch may grow beyond this size, up to BATCH_BYTES_MAX, only if each of its messages is too long for a packet and
- * so needs a stream anyway.
+ * The larger limit BATCH_BYTES_MAX applies only when every message in the batch is too long for a packet, and so needs
+ * a stream anyway.
  */
 export const SHORT_BATCH_BYTES_MAX = 60 * 1024;
 /** Maximum number of messages in a batch. It bounds the work of one turn at the receiver. */

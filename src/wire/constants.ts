@@ -8,7 +8,7 @@
 export const STATUS = { alive: 0, suspect: 1, dead: 2, left: 3 } as const;
 export type Status = (typeof STATUS)[keyof typeof STATUS];
 
-/** Message type bytes (protocol §4.1). Append only: never renumber. 200 is hearsay's own. */
+/** Message type bytes (protocol §4.1). Append only: never renumber. Types 200 to 205 are hearsay's own. */
 export const MESSAGE = {
   ping: 0,
   indirectPing: 1,
@@ -39,7 +39,7 @@ export const MESSAGE = {
    * §3). Sent only to members that announced that layer.
    */
   layer: 204,
-  /** The hello of a link. On streams, only to members that announced the layer `links`. */
+  /** The first message on a link (a long-lived stream). Sent only to members that announced the layer `links`. */
   link: 205,
   label: 244,
 } as const;
@@ -89,14 +89,14 @@ export const START_BYTES = 6;
  */
 export const START_BIT = 0x8000;
 /**
- * A capability bit in a member's layers field. The member compares the digests in heartbeats, holds watch connections
- * and confirms crashes (protocol §24.9, §24.10).
+ * A capability bit in a member's layers field. The member compares the digests in heartbeats, accepts watch connections
+ * (idle streams whose closing reveals a crash), and confirms crashes (protocol §24.9, §24.10).
  */
 export const WATCH_BIT = 0x4000;
 /**
- * A capability bit in a member's layers field. When the member is a slice leader (protocol/fast/slice-leaders.ts), it
- * forwards every kind of change. It also detects missed changes by comparing the digests of member states and of maps
- * in heartbeats (protocol §24.4, §24.9). So changes need not be gossiped to it.
+ * A capability bit in a member's layers field: changes need not be gossiped to this member. It detects the changes that
+ * it has missed by comparing the digests of member states and of maps in heartbeats. And when it forwards updates to a
+ * group of members (protocol/fast/slice-leaders.ts), it forwards every kind of change (protocol §24.4, §24.9).
  */
 export const REPAIR_BIT = 0x2000;
 /**
@@ -113,8 +113,8 @@ export const DIGEST_KEY = 'Hd';
 /** What the accuser has observed. In a dead message these bits take the place of the capability flags. */
 export const EVIDENCE = {
   /**
-   * The member's host refuses connections. In an indirect ping, this bit asks the indirect prober to test that, and a
-   * nack carries the result.
+   * The member's host refuses connections, so its process has crashed. In an indirect ping, this bit asks the indirect
+   * prober to try a connection too, and the prober's nack carries the result.
    */
   crashed: 16,
   /** The accuser reached a majority of the cluster while it did not reach the member. */

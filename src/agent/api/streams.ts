@@ -26,11 +26,11 @@ export interface EventLine {
   readonly address: string;
   readonly state?: StateName;
   readonly tags?: Readonly<Record<string, string>>;
-  /** Text of a message; for a check, the instance as `name:port`. */
+  /** For a message event, the message's text. For a check event, the checked instance as `name:port`. */
   readonly text?: string;
 }
 
-/** The events that are streamed. Zone events are left to the log, and layer events to programs. */
+/** The events that are streamed. Zone events are only logged, and layer events are meant for programs. */
 type StreamedEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
 
 /** Streaming routes: they send one JSON value per line until the client disconnects. */

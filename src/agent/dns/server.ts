@@ -15,14 +15,14 @@ export type Answer = (packet: Uint8Array, isStream: boolean, bytesMax?: number) 
 export interface DnsServerOptions {
   /** An IP, or a name such as localhost. */
   readonly host: string;
-  /** 0: any that is free. */
+  /** The port to listen on; 0 = any free port. */
   readonly port: number;
   readonly answer: Answer;
   /** Called for programming errors and system errors. */
   readonly onFault: (error: unknown) => void;
 }
 
-/** Each message over TCP has its length before it. */
+/** The size of the length prefix that precedes each DNS message over TCP. */
 const LENGTH_BYTES = 2;
 /**
  * Number of attempts to bind with port 0. The system chooses the TCP port first, and another process may hold the same
@@ -32,7 +32,7 @@ const ATTEMPTS = 10;
 
 /** The sockets of the DNS server: UDP and TCP on the same port. */
 export class DnsServer {
-  /** An IP. */
+  /** The IP address that the server listens on. */
   readonly host: string;
   readonly port: number;
   readonly #udp: UdpSockets;

@@ -4,7 +4,7 @@ import { HTTP_LIMITS } from '../http/limits.ts';
 
 /** Decoded input. */
 export interface Text {
-  /** What messages call it: its path, or "standard input". */
+  /** The input's name in error messages: its path, or "standard input". */
   readonly name: string;
   readonly text: string;
   /** True when some bytes were not valid in the text's encoding. They have been replaced by U+FFFD. */
@@ -14,7 +14,7 @@ export interface Text {
 /** Called for input that is accepted, but is probably not what its author meant. */
 export type Warn = (message: string) => void;
 
-/** Input that cannot be used. The message repeats none of it, because it may hold secrets. */
+/** An error for invalid input. Its message never quotes the input, which may hold secrets. */
 export class InputError extends Error {
   /** The exit code of the command that got the input. */
   readonly exitCode = 2;
@@ -124,7 +124,7 @@ export function variable(name: string, env: NodeJS.ProcessEnv = process.env): st
   return text.trim() === '' ? undefined : withoutLineEnds(text);
 }
 
-/** A mistake at a line of the input. */
+/** Creates the error for a mistake in the input, with the message `name:line: why`. */
 export function mistake({ name }: Pick<Text, 'name'>, line: number, why: string): InputError {
   return new InputError(`${name}:${line}: ${why}`);
 }

@@ -43,21 +43,24 @@ export class ServiceHealth {
     this.#cluster = cluster;
   }
 
-  /** Follows this registry from now on. */
+  /** Subscribes to a registry, and tracks the health of its services. */
   track(registry: Registry): void {
     this.#registry = registry;
     for (const name of registry.allNames) this.#touch(name);
     registry.follow((name) => this.#touch(name));
   }
 
-  /** `changed` is called when any service has changed. Returns a function that unsubscribes. */
+  /**
+   * Subscribes to changes. `checked` is called when an instance's check status changes, and `changed` when any service
+   * does. Returns a function that unsubscribes.
+   */
   follow(checked: CheckListener, changed: () => void = () => undefined): () => void {
     const listener = { changed, checked };
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** All services, by name. */
+  /** All services, sorted by name. */
   get all(): ServiceState[] {
     return this.#names().map((name) => this.#stateOf(name) as ServiceState);
   }
@@ -67,7 +70,7 @@ export class ServiceHealth {
     return this.#names().filter((name) => !this.#services.get(name)?.hasPassing);
   }
 
-  /** undefined: there is no service of this name. */
+  /** Returns the state of a service; undefined when there is no service of this name. */
   of(name: string): ServiceState | undefined {
     this.#names();
     return this.#stateOf(name);

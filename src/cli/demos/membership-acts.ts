@@ -16,7 +16,7 @@ export interface Stage {
   readonly fleet: Fleet;
   readonly terminal: Terminal;
   readonly signal: AbortSignal;
-  /** Start of the present part. */
+  /** When the current act of the demonstration began. */
   fromMs: number;
   /** Nodes whose events are printed. */
   readonly watched: Set<string>;
@@ -33,7 +33,7 @@ export interface ActResult {
 interface Act {
   readonly title: string;
   readonly note: string;
-  /** Runs the part. Resolves with one line for the summary. */
+  /** Runs this act of the demonstration. Resolves with one line for the summary. */
   readonly run: (stage: Stage) => Promise<string>;
 }
 
@@ -134,8 +134,8 @@ export const acts: readonly Act[] = [
       const tookMs = performance.now() - backMs;
       const after = elm.cluster.self.incarnation;
       if (seen.dead.size > 0) throw new Error('elm was declared dead although it could refute');
-      // The member elm may have come to suspect the others too. Wait until all suspicions are refuted, so that they do
-      // not disturb the next part.
+      // The node "elm" may itself have started to suspect the others. Wait until all suspicions are refuted, so that
+      // they do not disturb the next act.
       const peers = fleet.running;
       await wait(stage, 'all suspicions being refuted', () => peers.every(isCalm));
       seen.forget();
@@ -216,7 +216,7 @@ async function wait(stage: Stage, what: string, isDone: () => boolean): Promise<
         `  ${terminal.color.dim(seconds(performance.now() - stage.fromMs).padStart(9))}  ${terminal.color.dim(`waiting for ${what}`)}`,
       ),
   });
-  // Events that follow immediately still belong to this part.
+  // Wait briefly, so that events that follow immediately are still printed under the current act.
   await pause(fleet, 50, signal);
 }
 

@@ -10,7 +10,7 @@ const BATCH_MESSAGES = 128;
 interface WaitingMessage {
   readonly from: string;
   readonly address: Address;
-  /** `hasTopic u8 | data` */
+  /** One byte that is 1 if the message has a topic, followed by the message's data. */
   readonly body: Uint8Array;
   readonly taken: () => void;
 }
@@ -35,7 +35,7 @@ export class Mailbox {
     this.#plan();
   }
 
-  /** Passes on everything that waits. */
+  /** Delivers all queued messages at once. */
   flush(): void {
     this.#deliver(this.#waiting.size);
   }

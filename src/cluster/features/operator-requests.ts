@@ -49,7 +49,7 @@ export async function answerOperator(
 const OUTCOMES: readonly unknown[] = ['waiting', 'answered', 'failed', 'left'];
 const STEPS: readonly unknown[] = ['unanswered', 'suspected', 'confirmed', 'answered', 'failed', 'left'];
 
-/** Whether the answer of another member is a report. */
+/** Validates that another member's answer has the shape of a SuspicionReport. */
 export function isSuspicionReport(value: unknown): value is SuspicionReport {
   if (!isRecord(value)) return false;
   const { name, startedAt, longestMs, shortestMs, outcome, steps } = value;

@@ -45,7 +45,7 @@ export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
 /** What a handler of requests returns. The asking member gets it as bytes, and a number as its decimal text. */
 export type Answer = Uint8Array | string | number;
 
-/** An answer as the layers take it. */
+/** An answer in the form in which it is passed to a layer for sending. */
 interface Reply {
   /** A value of OUTCOME. */
   readonly outcome: number;
@@ -97,7 +97,7 @@ export class Requests {
       );
   };
 
-  /** Checks the arguments of Cluster.answer(). */
+  /** Implements Cluster.answer(): validates the arguments, and sets or removes the handler of a topic. */
   setHandler(handler: QuestionHandler | undefined, options: unknown): void {
     const { topic } = optionsArgument(options, { topic: AS_IS });
     const key = topic === undefined ? '' : topicArgument(topic);
@@ -105,7 +105,7 @@ export class Requests {
     else this.#handlers.delete(key);
   }
 
-  /** Checks the arguments of Cluster.ask(), in either form. */
+  /** Implements both overloads of Cluster.ask(): to a list of members, or to all members. */
   async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
     if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);
     const { timeoutMs, topic } = optionsArgument(third, { timeoutMs: MS, topic: AS_IS });
@@ -148,7 +148,7 @@ export class Requests {
     return combinedAnswer(combine, await callLayer(this.#layers, layer, 'ask', request));
   }
 
-  /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
+  /** Asks a member why one of its service instances is not healthy. Rejects with ERR_TIMEOUT. */
   async explain(member: string, instance: string): Promise<string> {
     const request = {
       to: [member],
@@ -174,7 +174,7 @@ export class Requests {
     const { outcome, data } = await (layer === 'messages'
       ? this.#reply(from, body[0], body.subarray(1))
       : this.#answer(from, body, layer === 'topics'));
-    // When the node stops, nobody waits for the answer.
+    // The call rejects if this node is stopping. Ignore that, because the answer no longer matters then.
     await callLayer(this.#layers, layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
   }
 

@@ -49,7 +49,7 @@ export type ShardClock = Pick<Clock, 'now' | 'after'>;
 abstract class Owned {
   /** The name that it was opened with. */
   readonly name: string;
-  /** The node's clock. Callbacks that use it also run in the simulator. */
+  /** The node's clock. Use it in your callbacks instead of real timers, so that they also work in the simulator. */
   readonly clock: ShardClock;
   protected readonly group: Group;
 

@@ -30,13 +30,13 @@ interface Condition {
   readonly tone: 'bad' | 'warn';
   /** True when the condition concerns only some members, so the headline goes on to say whether the others agree. */
   readonly hasOthers?: boolean;
-  /** Returns the condition's sentence while the condition holds. */
+  /** Returns the sentence for the headline if the condition applies, and a falsy value if it does not. */
   test(health: Health): string | false | undefined;
 }
 
 const total = ({ alive, suspected, failed }: Counts): number => alive + suspected + failed;
 
-/** A cluster is healthy when none of these holds. The most urgent comes first. */
+/** The problems that the headline can report, the most urgent first. A cluster with none of them is healthy. */
 const CONDITIONS: readonly Condition[] = [
   {
     tone: 'bad',

@@ -21,8 +21,8 @@ export function sliceOf(rank: number, bits: number): number {
 }
 
 /**
- * The first slot at or after `from` that passes isCandidate() and whose ring position is at most `span` above `low`; -1
- * = none.
+ * Finds the next living ring member on the arc of ring positions [low, low + span], which may wrap around. The search
+ * starts at slot `from`. Returns the member's slot, or -1.
  */
 export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: number, span: number): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
@@ -31,7 +31,10 @@ export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: n
   return -1;
 }
 
-/** The first slot at or after `from` that passes isCandidate() and has a rank below `limits[its slice]`; -1 = none. */
+/**
+ * Finds the next living ring member whose rank is below the limit of its slice (see sliceRank()). `limits` has one
+ * entry per slice. The search starts at slot `from`. Returns the member's slot, or -1.
+ */
 export function nextBelowRank({ rowsOffset, u32 }: MemberTable, from: number, limits: Float64Array): number {
   const end = u32[TABLE.rowTop >>> 2] as number;
   const bits = 31 - Math.clz32(limits.length);

@@ -21,9 +21,10 @@ export class MemberRows {
   f64!: Float64Array;
   sections!: MemberTableSections;
   /**
-   * These three fields hold the context of the current call into the table, and are read when a change is recorded.
-   * `isFastMerge` is set during absorb(). Changes then go only to the journal, not to the list of changes (OUT).
-   * `accuser` is the name id of the accuser that the journal entry then records, or 0.
+   * The context of the current call into the table, which is read when a change is recorded.
+   *
+   * `isFastMerge` is true during absorb(), the merge that bypasses the engine. A change then goes only to the journal,
+   * not to the list of changes (OUT). Its journal entry records `accuser`: the accuser's name id, or 0.
    */
   nowMs = 0;
   isFastMerge = false;
@@ -98,8 +99,8 @@ export class MemberRows {
   }
 
   /**
-   * Makes a row at a random position of the probe list (§9.2 step 4): dead, with incarnation 0 and without a
-   * time. Call hasRow() first.
+   * Creates a row and returns its slot. The member starts as dead, with incarnation 0 and no status time, at a random
+   * position of the probe list (§9.2 step 4). Call hasRow() first.
    */
   create(nameId: number, profileId: number, ringPosition: number): number {
     const u32 = this.u32;

@@ -5,12 +5,15 @@ import { PART_BYTES } from './part.ts';
  * buffer, and a receiver can process this many packets within one heartbeat interval.
  */
 const PACKETS_MIN = 512;
-/** Extra packets in the window per ms of network latency. They are on the wire, so they fill no queue. */
+/**
+ * The window grows by this many packets per ms of network latency. The extra packets are in transit, so they do not
+ * fill the receiver's buffer.
+ */
 const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
 /**
- * A message counts as one packet per member, but at least this many. So a small cluster has PACKETS_MIN / 8 = 64
- * messages in flight.
+ * A message counts against the window as one packet per member, but as at least this many. This limits a small cluster
+ * to PACKETS_MIN / 8 = 64 messages in flight.
  */
 const MESSAGE_PACKETS_MIN = 8;
 /**
@@ -19,7 +22,7 @@ const MESSAGE_PACKETS_MIN = 8;
  */
 const REQUEST_MS = 500;
 
-/** Removes a message from its window. `isClean`: no member was silent. */
+/** Removes a finished message from its window. `isClean` is true when no member failed to respond. */
 export type Release = (nowMs: number, isClean: boolean) => void;
 
 interface InFlight {
@@ -33,7 +36,7 @@ export class PacketWindow {
   /** The requests among the messages in flight, the oldest first. */
   readonly #requests = new Set<InFlight>();
   #packets = 0;
-  /** The latency of the last message that was sent into an empty window. */
+  /** The network latency, measured on the last message that was sent while no other was in flight. */
   #latencyMs = 0;
 
   /** Messages in flight. */
@@ -74,7 +77,7 @@ export class PacketWindow {
   }
 }
 
-/** The initial and the maximum number of parts in flight. */
+/** The initial and the maximum size of a StreamWindow, in message parts of PART_BYTES each. */
 const PARTS_FIRST = 2;
 export const PARTS_MAX = 8;
 /**
@@ -82,10 +85,13 @@ export const PARTS_MAX = 8;
  * streams than a receiver accepts from one host.
  */
 const MESSAGE_BYTES_MIN = 20 * 1024;
-/** The window grows while parts reach all members faster than this, and shrinks when they are slower, ms. */
+/** A StreamWindow grows when a message reaches all members within FAST_MS, and shrinks when it takes over SLOW_MS. */
 const FAST_MS = 1500;
 const SLOW_MS = 3000;
-/** The delay that a silent member adds to a part even on an idle link, ms. It is subtracted from the measured time. */
+/**
+ * The delay that an unresponsive member adds to a transfer even without congestion, ms. It is subtracted from the
+ * measured time of such a transfer.
+ */
 const SILENT_MS = 3500;
 
 /**

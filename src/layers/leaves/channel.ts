@@ -2,7 +2,7 @@ import { concatBytes } from '../../util/bytes.ts';
 import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from './message.ts';
 import type { RetransmitTimeout } from './retransmit-timeout.ts';
 
-/** Bytes of a frame in one packet. */
+/** A frame is split into parts of this many bytes, and each part travels in one packet. */
 const PART_BYTES = 1200;
 /** The maximum number of unacknowledged parts of a frame. */
 const WINDOW = 32;
@@ -33,7 +33,7 @@ interface Outgoing {
   /** The next part that was not sent yet. */
   next: number;
   attempts: number;
-  /** When the most recent part of this frame was first transmitted. Retransmissions do not count. */
+  /** When part `next - 1`, the newest one, was first sent. Retransmissions do not update this. */
   sentMs: number;
   dueMs: number;
 }
@@ -175,7 +175,10 @@ export class LeafChannel {
     for (const { dueMs } of this.#outgoing.values()) this.dueMs = Math.min(this.dueMs, dueMs);
   }
 
-  /** Returns the frame when it is complete, and false when the part is refused. */
+  /**
+   * Stores a received part of a frame. Returns the whole frame if this part completes it, false if the part is refused,
+   * and otherwise undefined.
+   */
   #add(number: number, index: number, count: number, bytes: Uint8Array): Uint8Array | false | undefined {
     const isLast = index === count - 1;
     const isRight = index < count && bytes.length <= PART_BYTES && (isLast || bytes.length === PART_BYTES);

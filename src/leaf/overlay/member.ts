@@ -4,7 +4,7 @@ import { type Payload, Plumtree, TREE_SETTINGS, type TreeMessage, type TreeSetti
 
 export type PartialMessage = ViewMessage | TreeMessage;
 
-/** What a member with a partial view needs. */
+/** The environment that a PartialMember needs: its identity, randomness, a transport and event callbacks. */
 export interface PartialPort {
   readonly self: MemberRef;
   /** A random number from 0 to below 1. */
@@ -13,7 +13,7 @@ export interface PartialPort {
   send(to: MemberRef, message: PartialMessage): void;
   /** Delivers a broadcast of another member. It is called once per broadcast. */
   deliver(nowMs: number, payload: Payload): void;
-  /** Counts a message that breaks the rules. */
+  /** Called for each message that is refused because it violates the protocol or a limit, so that it can be counted. */
   refuse(): void;
   /** We have a new neighbour. */
   up?(nowMs: number, member: MemberRef): void;

@@ -9,25 +9,28 @@ export const TIMER = {
   /** The two timers of a Ping; `subject` is its sequence number. */
   pingStep: 3,
   pingEnd: 4,
-  /** A ping on behalf of another member: send the nack now. `subject` is our sequence number. */
+  /**
+   * We are pinging on behalf of another member and have no ack yet: send that member a nack. `subject` is our ping's
+   * sequence number.
+   */
   indirectNack: 5,
-  /** A ping on behalf of another member: forget it. */
+  /** A ping that we sent on behalf of another member has expired: discard its state. */
   indirectEnd: 6,
   /** A suspicion ends; `subject` is the slot. */
   suspicion: 7,
   /** A ping to an address got no answer. */
   addressPing: 8,
-  /** The driver has not reported on a stream exchange in time. */
+  /** A stream exchange has timed out without the I/O driver reporting its result. */
   streamEnd: 9,
   /** An extra state exchange after a join, ahead of the next regular exchange. */
   earlyExchange: 10,
-  /** The next turn of merging a large state. */
+  /** Continue merging a large member list. Such a merge is spread over several turns of the event loop. */
   mergeTurn: 11,
   /** Start of the next interval of ring probing. */
   ringTick: 13,
   /** The successor is gone: probe the next one. */
   ringSuccessor: 16,
-  /** Send urgent updates, or end the pause after them. */
+  /** Send the queued urgent updates. If there are none, the next one may be sent without delay. */
   urgentNews: 17,
   /** Notify a suspect of our suspicion; `subject` is the slot. */
   remind: 18,
@@ -36,17 +39,17 @@ export const TIMER = {
    * postponed.
    */
   ringWatch: 19,
-  /** The next step of claiming our own name. */
+  /** The next step of taking our name back after a restart at another address (see NameClaim). */
   nameClaim: 20,
-  /** Withdraw the announcement of our pauses. */
+  /** Our process has not paused for a while: stop announcing that it is prone to pauses (see Pauses). */
   pausesForgotten: 21,
   /** The timer of a layer; `subject` is the layer's id. */
   layer: 22,
   /** The next round of gossip for messages of layers. */
   layerGossip: 23,
-  /** Send the waiting updates to the other zones. If none are waiting, the pause between two such packets ends. */
+  /** Send the queued updates to the other zones. If there are none, the next one may be sent without delay. */
   zoneUpdates: 24,
-  /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
+  /** The ping that verifies a new member's address was answered, or has timed out. `subject` is its sequence number. */
   addressValidation: 25,
   /** Send the list of the members that joined in a join burst. */
   joinList: 26,
@@ -78,7 +81,7 @@ export interface Timer {
 
 /** The maximum number of timers. A timer's "place" is the index of its row in Timers.#rows. */
 const PLACES_MAX = 2 ** 21;
-/** The limit of the running number in a token. A token identifies a timer: running number x PLACES_MAX + place. */
+/** The limit at which the timer counter `#made` wraps around. A timer's token is #made x PLACES_MAX + its row index. */
 const MADE_MAX = 2 ** 32;
 
 /**
@@ -88,7 +91,10 @@ export const LONG_AGO_MS = -(2 ** 30);
 
 /** The offsets of a timer's fields within its row in #rows. */
 const DUE = 0;
-/** The timer's token, or 0 in a free row. In a free row, DUE holds the next free place plus 1 (0 = none). */
+/**
+ * The offset of the timer's token, which is 0 in a free row. Free rows form a linked list: their DUE field holds the
+ * index of the next free row plus 1 (0 = none).
+ */
 const TOKEN = 1;
 /** CANCELLED, or the timer's TimerKind. */
 const KIND = 2;
@@ -112,15 +118,15 @@ const CANCELLED_MIN = 16;
  */
 export class Timers {
   readonly #rows: number[] = [];
-  /** Places in heap order. Only the first #heapSize entries are used. */
+  /** A binary heap of row indexes, earliest timer first. Only the first #heapSize entries are used. */
   readonly #heap: number[] = [];
   #heapSize = 0;
-  /** Places in order of time. Entries [#lineFirst, #lineEnd) are used. */
+  /** A FIFO queue of the row indexes of suspicion timers, earliest first. Entries [#lineFirst, #lineEnd) are used. */
   readonly #line: number[] = [];
   #lineFirst = 0;
   #lineEnd = 0;
   #cancelled = 0;
-  /** The first free place plus 1, 0 = none. */
+  /** The head of the list of free rows: a row index plus 1, or 0 when the list is empty. */
   #free = 0;
   #made = 0;
   /** Time of the current call into the engine, for code that gets no `nowMs`. */
@@ -157,7 +163,7 @@ export class Timers {
     return token;
   }
 
-  /** Records that other members wait for a timer that is due at this time. */
+  /** Marks the timers that are due by `dueMs` as urgent, because other members are waiting for one of them. */
   prioritize(dueMs: number): void {
     if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
   }
@@ -196,7 +202,9 @@ export class Timers {
     return timer;
   }
 
-  /** Place of the earliest timer, -1 = none. Removes cancelled ones before it. */
+  /**
+   * Returns the row index of the earliest active timer, or -1. Discards the cancelled timers that are due before it.
+   */
   #first(): number {
     while (this.#heapSize > 0 && this.#isCancelled(this.#heap[0] as number)) {
       this.#removeTop();
@@ -213,7 +221,7 @@ export class Timers {
     return top >= 0 && this.#isBefore(top, next) ? top : next;
   }
 
-  /** Moves the entries of the line to the start of its array. */
+  /** Compacts the queue `#line` by moving its entries to the start of the array. */
   #closeUp(): void {
     const first = this.#lineFirst;
     if (first === 0) return;
@@ -222,7 +230,7 @@ export class Timers {
     for (let i = 0; i < this.#lineEnd; i++) this.#line[i] = this.#line[first + i] as number;
   }
 
-  /** True when a new timer is due after all timers in the line. */
+  /** True when the timer in row `place` is due after all timers in the queue `#line`, so that it can be appended. */
   #isLast(place: number): boolean {
     return this.#lineFirst === this.#lineEnd || this.#isBefore(this.#line[this.#lineEnd - 1] as number, place);
   }

@@ -5,7 +5,7 @@ import { pauseLevelOf } from '../base/self.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { corroboratedMs, PAUSE_ALLOWANCES_MS, ringCheckMs } from './timing.ts';
 
-/** How accusations of one member are treated. */
+/** The rules and timeouts that apply when a member is suspected. policyOf() chooses the policy for each member. */
 export interface SuspicionPolicy {
   /**
    * The duration of a suspicion, ms. undefined means that it depends on the size of the cluster and on confirmations.
@@ -27,8 +27,9 @@ export const SWIM: SuspicionPolicy = {
 };
 
 /**
- * The ring's policy: the accuser decides alone, and its declaration reaches everybody within a few ms. A suspicion
- * raised by another member lasts twice as long as our own, so it expires here only if the accuser is gone.
+ * The policy for members on the heartbeat ring. The accuser alone decides that the suspect is dead, and its dead
+ * declaration reaches all members within a few ms. The other members wait twice as long as the accuser, so their
+ * suspicion timers expire only if the accuser itself is gone.
  */
 const RING: SuspicionPolicy = {
   suspicionMs: (config, isOurs, isCorroborated, extraMs) =>

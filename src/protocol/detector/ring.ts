@@ -28,7 +28,10 @@ const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation
  */
 export class Ring {
   readonly heartbeats: Heartbeats;
-  /** The last indirect prober that got an ack from a member that did not answer us. The next probe asks it first. */
+  /**
+   * The indirect prober that most recently reached a member that did not answer us directly. The next probe tries this
+   * prober first.
+   */
   lastProber: number | undefined;
   /** The last probe that ended without an ack, and the last probe that was answered only over a stream. */
   #unanswered: RingProbe | undefined;
@@ -82,14 +85,17 @@ export class Ring {
     this.watchAt(nowMs + 1 + prng.below(config.ringIntervalMs));
   }
 
-  /** Starts the timers again if there is work for them. */
+  /** Restarts the ring's timers if #sleeps() has stopped them and there is work for them again. */
   wake(nowMs: number): void {
     if (!this.#isAsleep || !this.#hasWork(nowMs)) return;
     this.#isAsleep = false;
     this.start(nowMs);
   }
 
-  /** Passes our current heartbeat and predecessor to the HeartbeatOffload, which repeats it without the engine. */
+  /**
+   * Tells the HeartbeatOffload which heartbeat to send to which predecessor. The offload then sends it periodically,
+   * without the engine.
+   */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
@@ -98,12 +104,12 @@ export class Ring {
     else this.heartbeats.send(nowMs, this.#predecessor);
   }
 
-  /** Gives the heartbeat offload new bytes, if their content has changed. */
+  /** Passes our current heartbeat to the HeartbeatOffload, in case its content has changed. */
   refreshHeartbeat(nowMs: number): void {
     if (this.#context.self.isFast && this.#tickToken === 0) this.tick(nowMs);
   }
 
-  /** Sets the time of checkSuccessor(). */
+  /** Schedules the next checkSuccessor() for the time `ms`, replacing the one that is scheduled. */
   watchAt(ms: number, isPostponed = false): void {
     const { timers } = this.#context;
     timers.cancel(this.#watchToken);
@@ -119,7 +125,7 @@ export class Ring {
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
-      // While the offload receives the heartbeats, it reports missed ones, so no timer is needed.
+      // `isTaken`: the HeartbeatOffload receives the heartbeats and reports a missed one itself, so we need no timer.
       if (!isTaken) this.watchAt(dueMs);
     } else if (lateMs > graceMs && !wasPostponed) this.watchAt(nowMs + graceMs, true);
     else {
@@ -201,7 +207,10 @@ export class Ring {
     this.#unanswered = probe;
   }
 
-  /** Watches the next successor while this probe runs. */
+  /**
+   * Leaves the probed member out of the ring while its probe is still running. If it was our successor, we watch the
+   * member after it in the meantime.
+   */
   skip(nowMs: number, probe: RingProbe): void {
     probe.isSkipped = true;
     if (probe.slot !== this.#successor.slot) return;
@@ -209,7 +218,7 @@ export class Ring {
     this.#scheduleNext(nowMs);
   }
 
-  /** Makes a member our successor again, if it is still the nearest. The ring had skipped it while it was probed. */
+  /** Undoes skip(): makes the probed member our successor again, if it is still the nearest member ahead of us. */
   watchAgain(nowMs: number, slot: number): void {
     if (!this.#isStale && this.#consider(slot)) this.#heardMs = nowMs;
   }
@@ -234,7 +243,7 @@ export class Ring {
    */
   forgetHeartbeats(): void {
     const { config, self, timers } = this.#context;
-    // The offload stops watching the successor here, so our own timer must now detect a missing heartbeat.
+    // forget() below stops the HeartbeatOffload from watching the successor, so our own timer must take over.
     if (this.heartbeats.isTaken) this.watchAt(timers.nowMs + config.ringIntervalMs);
     this.heartbeats.forget();
     if (self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);
@@ -247,7 +256,10 @@ export class Ring {
     this.forgetHeartbeats();
   }
 
-  /** Scans all members for our neighbours. When a member dies or leaves, only its two neighbours have to scan. */
+  /**
+   * Finds our successor and predecessor by scanning all members. This is rare: when a member dies or leaves, only its
+   * two neighbours have to scan.
+   */
   findNeighbours(): void {
     this.forgetNeighbours();
     this.#isStale = false;

@@ -1,12 +1,15 @@
 import { URGENCY } from '../gossip/urgent-path.ts';
 
-/** Where records come from. This decides who announces the members that we learn from them. */
+/**
+ * The ways in which member records reach us. The source decides whether we announce the new members in the records to
+ * the rest of the cluster.
+ */
 export const SOURCE = {
-  /** Gossip packets. We pass on what is new to us, unless the slice leaders do that (see SliceLeaders). */
+  /** Gossip packets. We forward the updates that are new to us, unless dedicated forwarders do (see SliceLeaders). */
   packets: 0,
   /**
-   * Packets from our own zone. If they carry updates about other zones, another relay has already announced those in
-   * our zone.
+   * Gossip packets from members of our own zone. If they carry updates about other zones, we need not announce those in
+   * our zone: another relay (a member that links zones) has already done so.
    */
   zonePackets: 1,
   /** A state exchange in which only a few rows differed. We pass these rows on as if they had come in packets. */
@@ -22,18 +25,20 @@ export const SOURCE = {
    */
   bulk: 4,
   /**
-   * The state of the cluster that we join as a single node. Its members are new only to us, so they do not start a join
-   * burst.
+   * The member list that we receive when we, as a single node, join a cluster. Those members are new only to us, so
+   * they do not count as a burst of joins.
    */
   firstJoin: 5,
 } as const;
 
 export const isStream = (source: number): boolean => source >= SOURCE.exchange;
 
-/** True when the members that we learn from this SOURCE need no announcement from us. */
+/**
+ * True for a SOURCE whose new members we do not announce, because the rest of the cluster learns of them without us.
+ */
 export const isBulk = (source: number): boolean => source >= SOURCE.bulk;
 
-/** Urgency of the update that a member has joined, by SOURCE. */
+/** For each SOURCE, how urgently we spread the news that a member has joined. */
 export const JOIN_URGENCY = [
   URGENCY.joinPassedOn,
   URGENCY.joinPassedOn,
@@ -47,7 +52,7 @@ export const JOIN_URGENCY = [
 export interface Cause {
   /** A value of SOURCE. */
   readonly source: number;
-  /** The token to report when the resulting broadcast about ourselves is finished. 0 = none. */
+  /** For a change to our own row: the token that is reported once the change has been broadcast. 0 = none. */
   readonly token: number;
   /**
    * True when indirect probers have confirmed that the member does not answer them either. We then send the suspicion
@@ -67,7 +72,7 @@ export function causeOf(some: Partial<Cause>): Cause {
   return { source, token, isCorroborated, evidence };
 }
 
-/** The causes of records from others, by SOURCE. */
+/** The Cause of a change that another member has told us about, indexed by SOURCE. */
 export const RECEIVED: readonly Cause[] = Object.values(SOURCE).map((source) => causeOf({ source }));
 /** The cause of a change that we decided ourselves. */
 export const OWN = causeOf({});

@@ -5,9 +5,15 @@ import type { Suspicion } from '../table/suspicion.ts';
 /** What the member table needs of the failure detector: a timer for each suspect. */
 export interface SuspicionTimers {
   get(slot: number): Suspicion | undefined;
-  /** True when we have won the majority poll about a suspect, so that our dead declaration will count as confirmed. */
+  /**
+   * True when we have reached a majority of the cluster while this suspect stayed silent. Our dead declaration then
+   * counts as confirmed.
+   */
   isWon(slot: number): boolean;
-  /** Starts a suspicion. With `isCorroborated` only the suspect is notified, repeatedly. */
+  /**
+   * Starts a suspicion. If `isCorroborated` (indirect probers got no answer either), the suspicion is not gossiped, but
+   * sent repeatedly to the suspect alone.
+   */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void;
   /**
    * Records that another member also suspects this member. Returns true when the confirmation counts, and should
@@ -19,8 +25,8 @@ export interface SuspicionTimers {
 }
 
 /**
- * Finds the accusations among the records [first, first + count) that this node must check before it believes them, and
- * marks them as refused, so that the member table skips them.
+ * Holds back accusations that this node must verify before it believes them. Both methods look for them in the codec's
+ * records [first, first + count), and mark them as refused, so that the member table skips them.
  */
 export interface AccusationScreen {
   screenPacket(nowMs: number, from: Address, codec: PacketCodec, first: number, count: number): void;

@@ -34,7 +34,7 @@ export const EXPECTED_MS = 40_000;
 const MEMBER_MS = 20;
 const MEMBERS_MAX = 10_000;
 
-/** True when a member with these capability flags waits for the list of a join burst. */
+/** True when a member with these capability flags supports join lists, which announce many new members at once. */
 export function readsJoinLists(ext: number): boolean {
   return (ext & EXT.fast) !== 0 && (ext & EXT.deltaSync) !== 0;
 }
@@ -53,11 +53,13 @@ export interface JoinBurstListener {
   onListLost(nowMs: number): void;
 }
 
-/** The state of a join burst. Members of every profile have it, because they all receive lists. */
+/**
+ * Tracks the phase of a join burst (see BURST). Every profile needs this, because any member can receive join lists.
+ */
 export class JoinBurst {
   /** The time until which we expect other members to send us join lists. */
   expectedMs = Number.NEGATIVE_INFINITY;
-  /** What our next list will contain. The fast profile sets it. */
+  /** The new members that our next join list will announce. Only JoinLists, a part of the fast profile, sets this. */
   batch: JoinBatch | undefined;
   readonly #members: TableView;
   readonly #listener: JoinBurstListener;
@@ -78,37 +80,46 @@ export class JoinBurst {
     return this.#isBatched ? BURST.batched : BURST.settling;
   }
 
-  /** True when we joined in a burst, and neither a list nor an exchange has made us known to the others. */
+  /** True when we joined during a burst, and so far only the member that we joined through knows about us. */
   get isUnannounced(): boolean {
     return this.#from !== undefined;
   }
 
-  /** Call this when a member other than the one we joined through has our state, and gossips about us. */
+  /**
+   * Call this when a state exchange has made us known to the cluster without a join list. The exchange partner now has
+   * our state, and gossips about us.
+   */
   onAnnounced(): void {
     this.#from = undefined;
   }
 
-  /** The slot of the member whose list we await, -1 = none. */
+  /** The slot of the member that we joined through, while we are waiting for its join list; otherwise -1. */
   awaitedSlot(nowMs: number): number {
     return this.#from !== undefined && nowMs < this.expectedMs ? this.#members.slotAt(this.#from) : -1;
   }
 
-  /** Extends the burst, because members are joining at a high rate. `isBatched`: this cluster spreads them as lists. */
+  /**
+   * Call this while members join at a high rate: it extends the burst to SETTLING_MS from now. `isBatched` is true when
+   * the joins are announced in join lists.
+   */
   extend(nowMs: number, isBatched: boolean): void {
     this.#settledMs = nowMs + SETTLING_MS;
     this.#isBatched = isBatched;
   }
 
   /**
-   * Starts waiting for the list of the member at this address, through which we have joined. `before` is the number of
-   * joiners ahead of us in its batch.
+   * Starts waiting for a join list from `from`, the member that we joined through. `before` is the number of members
+   * that joined through it in the same batch before we did.
    */
   awaitList(nowMs: number, from: Address, before: number): void {
     this.#from = from;
     this.expectLists(nowMs, before);
   }
 
-  /** Call this when a list with this many members has arrived. Other members may get theirs much later. */
+  /**
+   * Sets how long we expect further join lists. The time grows with `members`, the size of a list, because sending the
+   * list to that many members takes a while.
+   */
   expectLists(nowMs: number, members: number): void {
     this.expectedMs = nowMs + EXPECTED_MS + MEMBER_MS * Math.min(members, MEMBERS_MAX);
   }

@@ -12,7 +12,7 @@ export type Operation =
   | { readonly kind: 'ask'; readonly id: CallId }
   | { readonly kind: 'broadcast'; readonly id: CallId; readonly bytes: number; readonly isOrdered: boolean }
   | { readonly kind: 'send'; readonly id: CallId; readonly to: readonly string[]; readonly isReliable: boolean }
-  /** Replaces its instance by one on another port. */
+  /** Replaces the program's registered service instance by one on another port. */
   | { readonly kind: 'register'; readonly id: CallId; readonly port: number }
   | { readonly kind: 'rotate'; readonly id: CallId; readonly key: string; readonly isHealthy: boolean }
   | { readonly kind: 'listKeys' }

@@ -1,13 +1,13 @@
 /**
- * One version of a cell (see Model). It results from a write, a deletion, or the end of the cell's owner. Times are the
- * simulator's, ms.
+ * One version of a cell, which is a single replicated value such as a map key (see Model). A version results from a
+ * write, a deletion, or the end of the cell's owner. Times are the simulator's, ms.
  */
 export interface Version {
   /** undefined: the cell is empty. */
   readonly value: string | undefined;
-  /** The member that made it. */
+  /** The member that wrote this version. */
   readonly by: string;
-  /** No reader may see it earlier. */
+  /** No reader may see this version before this time. */
   readonly fromMs: number;
   /** From this time on, no reader may see an earlier version. */
   dueMs: number;
@@ -15,7 +15,7 @@ export interface Version {
   readonly expiresMs?: number;
 }
 
-/** What a reader sees: values by the ids of their cells. */
+/** The state that a reader sees: the value of each cell (a map key, a counter and so on; see Model), by cell id. */
 export type Cells = ReadonlyMap<string, string>;
 
 /**
@@ -28,7 +28,9 @@ export type Cells = ReadonlyMap<string, string>;
 export class Model {
   readonly #cells = new Map<string, Version[]>();
 
-  /** Ids of the cells that may have a value somewhere. */
+  /**
+   * The ids of the cells that may still have a value on some member. Only ids that begin with `prefix` are returned.
+   */
   ids(prefix = ''): string[] {
     return [...this.#cells.keys()].filter((id) => id.startsWith(prefix));
   }
@@ -50,7 +52,7 @@ export class Model {
     return (this.#cells.get(id) ?? []).every(({ by, dueMs }) => by === member || dueMs <= nowMs);
   }
 
-  /** True while a version of this member may not have reached everybody. */
+  /** True while a write by `member` may not have reached all readers yet. */
   isPending(member: string, nowMs: number): boolean {
     return [...this.#cells.values()].flat().some(({ by, dueMs }) => by === member && dueMs > nowMs);
   }
@@ -67,8 +69,10 @@ export class Model {
 
   /**
    * Describes how a reader's view violates the model, or returns undefined if it does not. `wallMs` is the reader's
-   * clock. A value that expires by `missedMs` may be missing: members with faster clocks may have dropped it before the
-   * reader synced with them.
+   * clock.
+   *
+   * A value that expires at or before the time `missedMs` is allowed to be missing, because members with faster clocks
+   * may have dropped it before the reader synced with them.
    */
   problemOf(seen: Cells, nowMs: number, wallMs: number, missedMs = 0): string | undefined {
     for (const id of new Set([...this.#cells.keys(), ...seen.keys()])) {

@@ -9,7 +9,7 @@ import { stage, type TrialOptions, type TrialReport } from './play.ts';
 /** A cluster with default options, in which every member has a registry. */
 export interface ChangeSetting {
   readonly members: number;
-  /** 0 = none. */
+  /** The number of zones; 0 = the cluster has no zones. */
   readonly zones: number;
   /** Share of lost packets. */
   readonly loss: number;
@@ -30,7 +30,7 @@ export interface ChangeReport extends TrialReport {
   readonly costs: readonly ChangeCost[];
   /** The time from the opening of all registries until the traffic was back at its idle level, ms. */
   readonly settleMs: number;
-  /** Per member and second. */
+  /** The packets that an idle member sends per second. */
   readonly idlePackets: number;
 }
 
@@ -45,11 +45,12 @@ interface Change {
   hasArrived(cluster: Cluster): boolean;
 }
 
-/** Packets per member and update. */
+/** The most packets that one update may cost per member, without and with packet loss. */
 const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
 /**
- * Extra packets that are allowed per update and zone, whatever the cluster's size. `updates` covers the gossip from the
- * member that made the update, and the duplicate that a zone's second relay forwards. `probes` covers extra probes.
+ * A fixed allowance of packets per update and zone, on top of PACKETS_MAX. `updates` allows for the gossip of the
+ * member that made the update, and for the duplicate that a zone's second relay forwards. `probes` allows for extra
+ * probes.
  */
 const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
 /**
@@ -57,12 +58,15 @@ const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
  * It asks up to 64 members, at four packets each.
  */
 const POLL_PACKETS = 256;
-/** Time limits until all members have an update, ms, not counting the time between zones. */
+/**
+ * The time within which all members must have an update, ms, plus any delay between zones. `repaired` applies to runs
+ * in which packets are lost.
+ */
 const ARRIVAL_MS = { plain: 250, repaired: 1000 } as const;
 const SETTLE_MS = 15_000;
 /** An idle member sends `mean` packets per second, and in some seconds up to `variation` more. */
 const IDLE_PACKETS = { mean: 5.1, variation: 3 } as const;
-/** An idle member's probes repeat after this time, ms. */
+/** The length of each traffic measurement, ms. It is the period with which an idle member's probes repeat. */
 const WINDOW_MS = 16_000;
 const STEP_MS = 10;
 const GAP_MS = 150;
@@ -187,7 +191,7 @@ class ChangeTrial {
     await this.#measureIdle();
     this.settleMs = 1000 * (1 + rates.findLastIndex((rate) => rate > this.idlePackets + IDLE_PACKETS.variation));
     if (this.settleMs > SETTLE_MS) this.#problems.push(`the registries settled after ${this.settleMs} ms`);
-    // The relays of zones send heartbeats of their own.
+    // Check the idle rate only without zones, because the members that link zones send additional heartbeats.
     if (this.#setting.zones === 0 && this.idlePackets > IDLE_PACKETS.mean)
       this.#problems.push(`an idle member sends ${this.idlePackets.toFixed(1)} packets per second`);
   }
@@ -271,9 +275,8 @@ class ChangeTrial {
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // Probes count towards the cost, and raise the limit, only in runs without packet loss. Lost packets cause extra
-    // probes that have nothing to do with the change. Their random variation would be larger than the cost of the
-    // change.
+    // With packet loss, probes are left out of both the cost and its limit. Lost packets cause extra probes that have
+    // nothing to do with the change, and their random variation would be larger than the cost that we measure.
     const countsProbes = loss === 0 && !hasGap;
     const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
     const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);
@@ -290,7 +293,7 @@ class ChangeTrial {
     this.#idleOthers = (this.#others - before) / this.#setting.members / (WINDOW_MS / 1000);
   }
 
-  /** Packets per member and second. */
+  /** Runs the simulation for `ms`, and returns the packets sent per member and second. */
   async #rateIn(ms: number): Promise<number> {
     const simulation = this.#simulation;
     const before = simulation.packetsSent;

@@ -43,19 +43,19 @@ export function partnerWeights(count: number, { exponent, distance, isByCount }:
   const known = distances.filter((each) => each > 0);
   const nearest = known.reduce((least, each) => Math.min(least, each), known[0] ?? 1);
   const cleaned = distances.map((each) => (each > 0 ? each : nearest));
-  // Use distances relative to the nearest candidate, so that the power of a small distance cannot overflow.
+  // Divide by the nearest distance first, because a tiny distance raised to -exponent could overflow.
   if (!isByCount) return cleaned.map((each) => (each === nearest ? 1 : (each / nearest) ** -exponent));
   const sorted = cleaned.toSorted((a, b) => a - b);
   return cleaned.map((each) => {
-    // Count the nearer candidates, and those up to this distance (Q in the paper). Add one to both so that neither is 0
-    // (see the footnote in the paper).
+    // `before` counts the nearer candidates, and `within` also those at the same distance (Q in Demers et al. 1987).
+    // Both get 1 added, as in that paper's footnote, so that neither is 0.
     const before = 1 + sorted.findIndex((other) => other >= each);
     const within = 1 + sorted.findLastIndex((other) => other <= each) + 1;
     return powerBetween(before, within, exponent) / (within - before);
   });
 }
 
-/** The integral of x^-a. */
+/** The integral of x^-exponent between `from` and `to`. */
 function powerBetween(from: number, to: number, exponent: number): number {
   if (exponent === 1) return Math.log(to / from);
   return (from ** (1 - exponent) - to ** (1 - exponent)) / (exponent - 1);

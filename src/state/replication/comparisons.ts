@@ -17,7 +17,10 @@ export interface ComparisonsPort {
   activeMs(peer: string): number;
 }
 
-/** Runs complete comparisons of a map with several members, for the initial sync and for the handover. */
+/**
+ * Runs full anti-entropy exchanges of a map with several members. It is used after the map is opened (InitialSync), and
+ * before this member leaves (Handover).
+ */
 export class Comparisons {
   readonly complete = new Set<string>();
   /** Members that have answered that they do not have the map. */
@@ -40,7 +43,7 @@ export class Comparisons {
     return this.#running.has(peer) && nowMs - this.#port.activeMs(peer) >= STALLED_MS;
   }
 
-  /** Begins exchanges with randomly chosen `peers`, until `count` of them have an exchange that makes progress. */
+  /** Starts exchanges with random `peers` until `count` exchanges with them are running, not counting stalled ones. */
   ask(nowMs: number, peers: readonly string[], count: number): void {
     const isFree = (peer: string): boolean =>
       !this.#running.has(peer) && nowMs - (this.#failedMs.get(peer) ?? Number.NEGATIVE_INFINITY) >= RETRY_MS;

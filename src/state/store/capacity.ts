@@ -26,17 +26,20 @@ const TOMBSTONE_BYTES_MIN = 4 << 20;
  */
 const HORIZONS_MAX = 65_536;
 
-/** Counts a map's records against its limits. Only values count, so bookkeeping records never displace them. */
+/**
+ * Counts a map's records against its limits. Only live values count towards them, so tombstones and other bookkeeping
+ * records never take the room of values.
+ */
 export class Capacity {
   readonly #limits: MapLimits;
-  /** The number of values of each owner, by the id of its group. */
+  /** The number of values in each node's own namespace, by the namespace's `groupId`. */
   readonly #owned = new Map<string, number>();
   #values = 0;
   #valueBytes = 0;
   #tombstones = 0;
   #tombstoneBytes = 0;
   #horizons = 0;
-  /** The number of records that stay when their writer is gone: all except owned records and horizons. */
+  /** The number of records that outlive their writer: all except those in SPACE.own and SPACE.horizon. */
   sharedRecords = 0;
   /** How many of `sharedRecords` are values, as opposed to tombstones. */
   sharedValues = 0;
@@ -50,7 +53,8 @@ export class Capacity {
   }
 
   /**
-   * The share of each limit that is used. `owner` is the groupKey() of the namespace that `ownRecords` is measured for.
+   * Returns the fraction of each limit that is in use. `ownRecords` is a limit per namespace, so `owner` (a groupKey())
+   * selects the namespace.
    */
   usedBy(owner: RecordKey): MapSize {
     const { records, ownRecords, totalBytes } = this.#limits;
@@ -61,7 +65,7 @@ export class Capacity {
     };
   }
 
-  /** True when tombstones have to be collected early. */
+  /** True when the tombstones exceed their budget, in number or in bytes, so that some must be collected early. */
   get isOverfull(): boolean {
     const { records, totalBytes } = this.#limits;
     const bytesMax = Math.max(TOMBSTONE_BYTES_MIN, TOMBSTONE_BYTES_SHARE * totalBytes);
