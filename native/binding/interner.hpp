@@ -13,7 +13,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
 
   explicit Interner(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
-  /// (bytes: Uint8Array) -> id with a reference added, or 0.
+  /// intern(bytes: Uint8Array): returns the id of the bytes and adds a reference to it; 0 when there is no space left.
   Napi::Value intern(const Napi::CallbackInfo& info) {
     Args args(info);
     const auto bytes = args.bytes(0, "bytes");
@@ -21,7 +21,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
     return number(info, kernel_.intern(bytes.data(), bytes.size()));
   }
 
-  /// (bytes: Uint8Array) -> id, or 0.
+  /// lookup(bytes: Uint8Array): returns the id of the bytes without adding a reference; 0 when they are unknown.
   Napi::Value lookup(const Napi::CallbackInfo& info) {
     Args args(info);
     const auto bytes = args.bytes(0, "bytes");
@@ -29,7 +29,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
     return number(info, kernel_.lookup(bytes.data(), bytes.size()));
   }
 
-  /// (id: u32) -> void.
+  /// retain(id: u32): adds a reference to the id.
   Napi::Value retain(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t id = args.u32(0, "id");
@@ -38,7 +38,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
     return info.Env().Undefined();
   }
 
-  /// (id: u32) -> void.
+  /// release(id: u32): removes a reference. The last release frees the id.
   Napi::Value release(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t id = args.u32(0, "id");

@@ -43,7 +43,7 @@ class NodeStateWriter {
  public:
   explicit NodeStateWriter(Sink& sink) : sink_(sink) {}
 
-  /// Writes the keys in byte order.
+  /// Writes one member as a push/pull node state: a msgpack map whose keys are sorted bytewise.
   void write(const Row& row, std::span<const uint8_t> name, const Profile& profile) {
     begin(7, row, row.incarnation, profile);
     key("Name");
@@ -85,7 +85,7 @@ class NodeStateWriter {
   }
 
  private:
-  /// Writes the header of the msgpack map, and the fields whose keys sort before that of the name.
+  /// Writes the header of the msgpack map, and the fields that come before the member's name in key order.
   void begin(uint32_t keys, const Row& row, uint32_t incarnation, const Profile& profile) {
     const uint32_t layers = row.ext != 0 ? profile.layers() : 0;
     const bool has_start = row.ext != 0 && profile.start_ms() != 0;
@@ -114,7 +114,7 @@ class NodeStateWriter {
     }
   }
 
-  /// The length is a constant, so that copying needs no call.
+  /// Writes a map key as a msgpack string. Its length is a compile-time constant, so the copy needs no memcpy() call.
   template <std::size_t Size>
   void key(const char (&text)[Size]) {
     sink_.byte(0xa0 + static_cast<uint32_t>(Size - 1));

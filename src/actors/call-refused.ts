@@ -7,7 +7,7 @@ import { HearsayError } from '../util/errors.ts';
  * For example: `throw new CallRefused('too low', { min: lot.min })`.
  */
 export class CallRefused extends HearsayError {
-  /** JSON for the caller. */
+  /** Details of the refusal, which the caller receives. They must be serializable as JSON. */
   readonly fields: Readonly<Record<string, unknown>>;
 
   /** `fields` must be JSON. */

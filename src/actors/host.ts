@@ -23,7 +23,7 @@ interface Storage {
   readonly nextAlarms: AlarmSource;
 }
 
-/** What both kinds of storage build on. */
+/** The parts of a host that are the same whether it keeps its actors in a store or only in memory. */
 interface Host extends ActorHost {
   readonly hooks: HostHooks<ActorShard>;
   open(gain: ShardGain, statesOf: (isBusy: (key: string) => boolean) => States): ActorShard;

@@ -13,7 +13,7 @@ interface BenchFlags {
   readonly roundMs: number;
 }
 
-/** The number of rounds. With this many, the ratio gets a 96 % confidence interval. */
+/** Rounds per benchmark case. Nine give a 96 % confidence interval for the speed ratio of the two backends. */
 const ROUNDS = 9;
 const NUMBER_WIDTH = 13;
 

@@ -32,6 +32,6 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   onLinkFault?(fields: object, message: string): void;
   /** Calls NodeDriver.wake(dueMs) when the clock says `dueMs`. Each call of wakeAt() replaces the previous one. */
   wakeAt(dueMs: number): void;
-  /** The engine has no more requests in this turn. */
+  /** Called at the end of each turn of the engine, after the driver has carried out all of the engine's requests. */
   onTurnEnd(): void;
 }

@@ -47,7 +47,7 @@ export class LoadThread {
   readonly #backend: Backend;
   readonly #keyring: Keyring | undefined;
   readonly #nodes: LoadNode[] = [];
-  /** By index among the nodes of all threads. */
+  /** This thread's nodes, by their index in the whole load test. Nodes of other threads are undefined. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
   readonly #heartbeats: HeartbeatTable;
@@ -75,7 +75,10 @@ export class LoadThread {
   #sentBefore = 0;
   /** The number of packets that the sockets have delivered to #receive(). */
   #received = 0;
-  /** The packet count at the last call of #fireTimers(). If it has risen little since, the sockets count as drained. */
+  /**
+   * The number of received packets at the last call of #fireTimers(). If few have arrived since, that method assumes
+   * that the sockets have no backlog.
+   */
   #receivedBefore = 0;
   #pendingJoins: LoadNode[] = [];
   readonly #joinDone = new Map<LoadNode, { readonly request: number; readonly next: () => void }>();
@@ -107,7 +110,7 @@ export class LoadThread {
     this.#rejoiner = setInterval(() => this.#rejoin(), REJOIN_LOOK_MS);
   }
 
-  /** Binds the sockets. Returns the port of the thread, or that of each of its nodes. */
+  /** Binds the sockets. `ports` has one port if this thread's nodes share a socket, or else one for each node. */
   async bind(): Promise<{ readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }> {
     const ports = await this.#sockets.bind();
     return { ports, packets: this.#sockets.shared ? 'batched' : 'dgram' };
@@ -382,7 +385,7 @@ export class LoadThread {
     };
   }
 
-  /** The clock is read once for a batch of packets. */
+  /** The arrival time of the current batch of packets. It is cached, so the clock is read only once per batch. */
   #arrivalMs(): number {
     this.#packetsMs ??= this.#now();
     return this.#packetsMs;
@@ -457,7 +460,7 @@ export class LoadThread {
     else connection.destroy();
   }
 
-  /** Packets of many nodes are sent together. */
+  /** Schedules one #turn() as a microtask, so that the packets of many nodes are sent together. */
   #planTurn(): void {
     if (this.#isTurnPlanned) return;
     this.#isTurnPlanned = true;
@@ -480,7 +483,7 @@ export class LoadThread {
    */
   #wake(): void {
     if (this.#stopped) return;
-    // Immediates run right after the sockets were read.
+    // Wake through setImmediate(), which runs right after the event loop has read the sockets.
     const next = (): unknown => setImmediate(() => this.#wake());
     if (this.#fireTimers(this.#now())) next();
     else this.#timer = setTimeout(next, this.#lagMs > 0 ? 1 : STEP_MS);
@@ -542,7 +545,7 @@ const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** How often #rejoin() picks the nodes that try to reconnect to failed members, ms. */
 const REJOIN_LOOK_MS = 500;
-/** Time limit for merging all nodes, ms. */
+/** The time limit for preloadMembers() to merge all nodes into the first node's member table, ms. */
 const MERGE_MS_MAX = 30_000;
 /** How often timers are checked, ms. */
 const STEP_MS = 4;

@@ -211,9 +211,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
-    // Announce ourselves in two cases in which our seed's announcement is not enough. First, a seed in another zone
-    // informs only its own zone. Second, if we become a slice leader as soon as we join (see SliceLeaders), the seed
-    // does not inform the members of our slice.
+    // After a join, our seed normally announces us. We announce ourselves when that would miss members. First, a seed
+    // in another zone informs only its own zone. Second, we may at once become a slice leader, which relays updates to
+    // a group of members (see SliceLeaders), and the seed does not inform that group.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
@@ -254,9 +254,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     beforeBulkChange: forgetPlaces,
     onRefuted: (nowMs) => {
-      // An accusation has reached us, so any partition is over. A partition leaves us with the worst health score, at
-      // which the ring waits seconds for a heartbeat. So the fast profile resets the score to 1, the usual penalty for
-      // one refutation. Other profiles just add that penalty.
+      // Refuting an accusation normally adds 1 to our health score (higher is worse). The fast profile sets the score
+      // to 1 instead. The accusation has reached us, so any partition is over. But the partition may have left us with
+      // the worst score, at which the ring would wait seconds for a heartbeat.
       context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
       if (!self.isFast) return;
       suspicions.checkAll(nowMs);
@@ -310,7 +310,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     pauses,
     phi,
     roundRobin,
-    // All others.
+    // The remaining fields are not read in every turn, so their order does not matter.
     acceptor,
     awareness,
     checks,

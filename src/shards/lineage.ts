@@ -1,4 +1,7 @@
-/** The version of a copy. Each claim begins a new generation, and each handoff adds one move. */
+/**
+ * The version of a shard's copy. `generation` advances when a host claims the shard (creates or revives it), and
+ * `moves` counts the handoffs between hosts since then.
+ */
 export type Epoch = readonly [generation: number, moves: number];
 
 /** Maximum number of generations that a lineage remembers. A copy that is further behind counts as a conflict. */
@@ -6,11 +9,11 @@ export const LINEAGE_MAX = 16;
 
 /** Where the state of a copy comes from. */
 export interface Lineage {
-  /** The generation in which it was created empty. */
+  /** The generation (see Epoch) in which the shard's state was first created, empty. */
   readonly origin: number;
   /**
-   * A version vector, newest first. It has one entry for each generation in which the copy has answered a call: the
-   * last epoch of that generation in which it answered one.
+   * A version vector of the calls that the copy has answered, newest first. For each generation (see Epoch) with
+   * answered calls, it holds the epoch of the last such call.
    */
   readonly answered: readonly Epoch[];
 }
@@ -53,8 +56,9 @@ export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOw
   const isOwnComplete = contains(own.lineage, offered.lineage);
   if (isOwnComplete !== contains(offered.lineage, own.lineage)) return { keepsOwn: isOwnComplete, isConflict: false };
   const isConflict = !isOwnComplete;
-  // With leases, a copy in doubt loses a conflict: its lease ran out and a quorum replaced it, and the quorum's answers
-  // must not be undone.
+  // A copy is "in doubt" when another host may have replaced it. With leases, such a copy loses a conflict even if it
+  // is older. Its lease ran out and a quorum replaced it, so the calls that the replacement answered must not be
+  // undone.
   const isReplaced = isConflict && hasLease && (own.isDoubt || offered.isDoubt);
   const order =
     (isReplaced ? 0 : offered.lineage.origin - own.lineage.origin) ||
@@ -64,18 +68,18 @@ export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOw
 }
 
 /**
- * True when `original` is the older copy and has answered no call, while `other` has answered some. By their lineages,
- * `other` would then win without a conflict. But the original may hold state that changed outside `answer`, which would
- * be lost.
+ * True when `original` is the older copy and has answered no call, while `other` has answered some. choose() would let
+ * `other` win without reporting a conflict. That could lose state which the original changed outside the `answer`
+ * callback, because lineages record only calls.
  */
 export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
   return original.origin < other.origin && original.answered.length === 0 && other.answered.length > 0;
 }
 
 function contains(a: Lineage, b: Lineage): boolean {
-  // A lineage with LINEAGE_MAX entries may have dropped older generations. So if `a` is full, an entry of `b` from
-  // before the `oldest` generation in `a` counts as contained. The exception is the newest entry of `b` (i = 0), which
-  // is always checked. If `a` contains that entry, it once contained the older ones too.
+  // `a` must have every entry of `b`, except those that `a` may have dropped: a full lineage (LINEAGE_MAX entries)
+  // forgets the generations before `oldest`. The newest entry of `b` (i = 0) is always required. If `a` has that entry,
+  // it once had the older ones too.
   const oldest = a.answered[LINEAGE_MAX - 1]?.[0] ?? 0;
   return b.answered.every(
     ([generation, moves], i) =>

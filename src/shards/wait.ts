@@ -76,8 +76,8 @@ export class Wait {
     if (!host.claims.checkInformed()) return 'all members to say whether they are hosts';
     const own = view.hosts.length >= host.quorum && this.#beforeOwnShards();
     if (own) return own;
-    // The status request carries this host's record. So each host that replies knows this host, and can hand shards to
-    // it when it drains.
+    // Wait for a reply from every host. Our status request introduces us as a host, so a reply proves that the other
+    // host knows us, and can hand its shards to us when it drains.
     const replies = await Promise.all(view.hosts.map(({ name }) => context.statusOf(name, 'brief')));
     const silent = view.hosts.filter((_, i) => !replies[i]);
     if (silent.length > 0) return `a reply of ${namesOf(silent)}`;

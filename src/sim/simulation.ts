@@ -51,7 +51,7 @@ export interface Checker {
   settle?(simulation: Simulation): void;
 }
 
-/** A checker that has this method. */
+/** A checker that implements the optional method `Method`. */
 type Watching<Method extends 'event' | 'packet'> = Checker & Required<Pick<Checker, Method>>;
 
 const REJOIN_INTERVAL_MS = 30_000;
@@ -126,7 +126,7 @@ export class Simulation {
     this.#timeline = new Timeline(seed);
     this.#flow = new Flow(this.#timeline, options.tick, options.tickMs);
     this.#engines = new EngineMaker(seed, options, () => this.nowMs);
-    // The network has its own random numbers, so that an additional draw of an engine does not change them.
+    // The network has its own random generator, so that its behaviour does not depend on how many numbers engines draw.
     this.network = new Network({ ...NETWORK_DEFAULTS, ...defined(options.network) }, seed ^ 0x9e3779b9);
     this.#packets = new PacketCourier(this.#timeline, this.network);
     this.#streams = new StreamCourier(this.#timeline, this.network);
@@ -315,9 +315,9 @@ export class Simulation {
   }
 
   /**
-   * Restarts a crashed process under its old name, without any of its old state. `incarnation` is the incarnation to
-   * continue from, as if the process had saved it. With `elsewhere` it gets a new address, like a rescheduled pod. In
-   * any case it has to refute what the others know of its previous process.
+   * Restarts a crashed process under its old name, without any of its old state. It starts at `incarnation`, as if it
+   * had saved that number. With `elsewhere` it gets a new address, like a rescheduled pod. The other nodes may still
+   * list its previous process, so the new one has to refute that entry.
    */
   restart(
     name: string,
@@ -334,8 +334,9 @@ export class Simulation {
   }
 
   /**
-   * Stops a process for a while (garbage collection, SIGSTOP, no CPU time). Packets and the timers of the
-   * node's clock wait in the meantime. Global timers belong to no node, and go on.
+   * Freezes a node's process for `ms`, as garbage collection, SIGSTOP or CPU starvation would. Its packets and the
+   * timers of its clock are delayed until then. Global timers, such as setTimeout(), belong to no node and keep
+   * running.
    */
   pause(name: string, ms: number): void {
     this.node(name).pausedUntilMs = this.nowMs + ms;
@@ -407,8 +408,8 @@ export class Simulation {
   }
 
   /**
-   * Like run(), for programs that wait for promises. Whenever a program has received something, its promises
-   * settle before time continues.
+   * Like run(), for programs that use promises. Whenever a program receives something, the promise callbacks that this
+   * triggers run before virtual time advances.
    */
   async runAsync(ms: number): Promise<void> {
     checkMs('ms', ms);
@@ -543,7 +544,7 @@ function isTrue(condition: () => boolean): boolean {
   );
 }
 
-/** `   12.345 n3       suspect  n7`; docs/simulation.md has the legend. */
+/** Formats one line of the trace, such as `   12.345 n3       suspect  n7 1`. See docs/simulation.md. */
 function traceLine(time: string, name: string, event: GossipEvent): string {
   const subject =
     'member' in event

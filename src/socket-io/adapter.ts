@@ -14,7 +14,7 @@ import type { Bus, Endpoint } from './bus.ts';
 export const SERVERS_MAX = 4096;
 /** A marker that stands for the response of a server that does not have the namespace. */
 const ABSENT = Symbol('absent');
-/** The methods for this server's own clients. */
+/** The methods of Socket.IO's in-memory adapter, which act only on this server's own clients. */
 const local = Adapter.prototype;
 
 /** The part of Socket.IO's Namespace that is read here. */
@@ -32,7 +32,7 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
   protected override readonly uid: string;
   readonly #bus: Bus;
   readonly #name: string;
-  /** The member of each other server, by the server's id. */
+  /** Maps the id of each other Socket.IO server to the name of the cluster member on which it runs. */
   readonly #members = new Map<string, string>();
 
   constructor(namespace: Namespace, bus: Bus) {

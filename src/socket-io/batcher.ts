@@ -5,7 +5,8 @@ export const BATCH_MS = 10;
 /** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
 export const BATCH_BYTES = 62 * 1024;
 /**
- * The bytes that an entry adds besides its content: brackets, commas, and the `null` that stands for a repeated head.
+ * The JSON overhead of one entry in a batch, bytes: brackets, commas, and the `null` that replaces `Entry.head` when it
+ * equals that of the previous entry.
  */
 const FRAMING_BYTES = 8;
 

@@ -14,20 +14,23 @@ export const NOTE = {
   /** Asks for a member's time. Two varints in ms: the asker's monotonic clock | the wall time that its maps use. */
   clockRequest: 1,
   /**
-   * Answers a clockRequest. Four varints in ms: the asker's monotonic clock, echoed | the machine's wall clock | the
-   * possibly corrected wall time that the maps use | how long they have used that time base.
+   * Answers a clockRequest with four varints, in ms: the asker's monotonic clock, echoed | the answerer's system wall
+   * clock | the wall time that its maps use, which may be corrected | how long its maps have used that time base.
    */
   clockAnswer: 2,
-  /** A whole message about a map follows. */
+  /** Wraps an ordinary message about one map. Newer kinds of such messages are sent this way. */
   map: 3,
-  /** Records that every member gets once: hops left u8 | length of the map's name u8 | name | rumors. */
+  /** Records that are sent once to each member, not gossiped: hops left u8 | length of map name u8 | name | rumors. */
   records: 4,
   /**
    * A note to our own engine, which sets a map's checksum: length of the map's name u8 | name | checksum u32 LE. The
    * checksum is omitted when the map has been closed.
    */
   checksum: 5,
-  /** A note from our own engine that a map's checksum differs (Layer.checksumDiffers()): id of the map u32 LE. */
+  /**
+   * Our own engine reports that a ring neighbour has a different checksum for a map (Layer.checksumDiffers()). The body
+   * is the map's id, u32 LE.
+   */
   differs: 6,
 } as const;
 

@@ -17,7 +17,7 @@ export interface Fence {
 /** A key's new row. `version` and `state` are null to delete it. */
 export interface Change {
   readonly key: string;
-  /** For the column `key`. */
+  /** The key encoded as JSON, as the column `key` stores it. */
   readonly keyJson: string;
   readonly version: number | null;
   readonly state: string | null;
@@ -98,8 +98,8 @@ export const READ_COUNT: Statement<undefined> = {
 };
 
 /**
- * Records or reads the store's identity. It is stored as the token of shard -1, which needs no extra table. The
- * statement always writes, so it fails on a read-only standby.
+ * Returns the number that identifies this store, and saves the proposed one if there is none yet. To avoid an extra
+ * table, it is kept as the fencing token of shard -1. The statement always writes, so it fails on a read-only standby.
  */
 export const IDENTIFY: Statement<number> = {
   text: `
@@ -158,8 +158,8 @@ export const LOAD_ACTOR: Statement<string> = {
 };
 
 /**
- * Reads the next alarms. It returns them as one row of JSON per query, because the batcher gives each operation one
- * row.
+ * Reads the alarms that are due next. Each operation's alarms are aggregated into one row of JSON, because the batcher
+ * hands each operation only one result row.
  */
 export const NEXT_ALARMS: Statement<{
   readonly shards: readonly number[];

@@ -7,8 +7,8 @@ import type { Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
 /**
- * How long a request waits for the agent to learn about the cluster before it gets 503, ms. An agent that really is
- * alone finds that out sooner, so its requests do not fail.
+ * How long a request waits for a starting agent to learn about the cluster, ms. After that it gets 503. An agent
+ * without peers finds out sooner that it is alone, so its requests do not fail.
  */
 const WAIT_MS = 5000;
 
@@ -40,7 +40,7 @@ const SUBJECTS: readonly Subject[] = [
   },
 ];
 
-/** Makes each route that describes the cluster wait until the agent knows its subject. */
+/** Wraps the routes that describe the cluster, so that each waits until the agent has loaded its data (SUBJECTS). */
 export function waitingUntilKnown(agent: AgentContext, routes: readonly Route[], clock: Clock): Route[] {
   const gates = new Map(SUBJECTS.map((subject) => [subject, gateOf(subject, agent, clock)]));
   return routes.map((route) => {

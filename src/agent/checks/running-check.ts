@@ -87,7 +87,7 @@ export class RunningCheck {
     this.#forgetGivingUp();
   }
 
-  /** Takes a reported status. Only TTL checks allow this. */
+  /** Sets the status that a program has reported, and restarts the TTL. Only for TTL checks. */
   report(status: CheckStatus, output: string): void {
     this.#reportedMs = this.#host.clock.now();
     this.#set(status, output.slice(0, OUTPUT_BYTES));

@@ -14,7 +14,7 @@ export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' 
   readonly consistentAsStale: boolean;
 }
 
-/** Options of all lists. */
+/** The query parameters that every list route accepts, with their descriptions. */
 export const LISTED = {
   ...BLOCKING,
   dc: 'Only members of this datacenter. Without it those of all.',
@@ -23,7 +23,10 @@ export const LISTED = {
 /** The query parameters of lists that can be filtered. */
 export const FILTER = { ...LISTED, filter: 'Only entries that match this expression, written as for Consul.' };
 
-/** Query parameters that change which entries are selected, so that their answers need their own index. */
+/**
+ * The query parameters that change the content of a list. Blocking queries keep a separate index (X-Consul-Index) for
+ * each combination of their values.
+ */
 const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'keys', 'separator', 'recurse', 'filter'];
 
 /**

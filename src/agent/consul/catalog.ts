@@ -51,7 +51,7 @@ export async function finder(context: ConsulContext, { query, params }: HttpRequ
   };
 }
 
-/** What is in the whole cluster: `/v1/catalog`. */
+/** The routes under `/v1/catalog`, which list the members and services of the whole cluster. */
 export function catalogRoutes(context: ConsulContext): readonly Route[] {
   const { catalog, cluster } = context;
   const datacenterOf = ({ name }: Member): string => catalog.datacenterOf(name);

@@ -81,7 +81,7 @@ function refusals(path: string, why: string): readonly Route[] {
   }));
 }
 
-/** Wakes the requests that wait for something that has changed. */
+/** Subscribes to changes of services and members, and wakes the blocking queries that each change affects. */
 function follow({ catalog, cluster, services, blocking }: ConsulContext): void {
   services.follow(() => blocking.notice('local'));
   void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(serviceSubject(name))));

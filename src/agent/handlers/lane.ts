@@ -5,7 +5,7 @@ import type { UserEvent } from './user-event.ts';
 /** Maximum number of user events that wait for one handler. */
 export const USER_EVENTS_MAX = 1024;
 
-/** What one run of a script is about. */
+/** The input of one run of a handler script: a member event with the members it concerns, or one user event. */
 export type Trigger =
   | { readonly event: MemberEvent; readonly members: readonly Member[] }
   | { readonly event: 'user'; readonly user: UserEvent };

@@ -9,7 +9,7 @@ const COMMON_HEADERS: Readonly<Record<string, string>> = {
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
 };
 
-/** An answer as a server writes it. */
+/** A response that is ready to be written: it has all its headers, and a text body has been converted to bytes. */
 export interface Outgoing {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;

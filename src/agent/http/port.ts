@@ -8,7 +8,7 @@ import type { Caller } from './caller.ts';
 /** A request. All values are copies: a handler may keep them. */
 export interface HttpRequest {
   readonly method: string;
-  /** Without the query, still encoded. */
+  /** The URL's path, without the query string, and not percent-decoded. */
   readonly path: string;
   /** The named parts of the route's path, decoded: `/v1/agent/join/:address` gives `params.address`. */
   readonly params: Readonly<Record<string, string>>;
@@ -25,7 +25,7 @@ export interface HttpRequest {
 export interface HttpResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
-  /** An iterable is sent piece by piece, at the speed of the client, until it ends or the client goes. */
+  /** An iterable body is streamed as fast as the client reads, until it ends or the client disconnects. */
   readonly body?: string | Uint8Array | AsyncIterable<string | Uint8Array>;
 }
 
@@ -51,7 +51,7 @@ export interface Route {
   readonly access: 'open' | 'read' | 'local' | 'write';
   /** What it does, in one sentence. */
   readonly summary: string;
-  /** Query parameters, each with one sentence. */
+  /** A one-sentence description of each query parameter, by name. */
   readonly query?: Readonly<Record<string, string>>;
   /** True when the route serves a file for browsers. The OpenAPI document leaves such routes out. */
   readonly isPage?: boolean;
@@ -78,7 +78,7 @@ export interface HttpServer {
   /** Which server is in use: 'uws' or 'node'. `reason` says why. */
   readonly kind: 'uws' | 'node';
   readonly reason: string;
-  /** `http://127.0.0.1:7380`, `unix:/run/hearsay/agent.sock`. */
+  /** The addresses on which the server listens, such as `http://127.0.0.1:7380` or `unix:/run/hearsay/agent.sock`. */
   readonly addresses: readonly string[];
   /**
    * Sends one text to all viewers of a path. Viewers that read too slowly miss it. The text is encoded only once for
@@ -94,6 +94,6 @@ export interface HttpServer {
    * unusable.
    */
   renewCertificate(): boolean;
-  /** Takes no new requests, and lets running ones end until the deadline. */
+  /** Stops accepting requests, and gives the running ones until the deadline to finish. */
   close(deadlineMs: number): Promise<void>;
 }

@@ -42,8 +42,8 @@ export class ServiceSources {
   }
 
   /**
-   * Opens the KV store and registers everything. Rejects with ERR_CONFIG_INVALID when the settings define
-   * something impossible.
+   * Opens the KV store, and registers the services and checks from the settings and from the saved file. Rejects with
+   * ERR_CONFIG_INVALID when the settings are invalid.
    */
   async start(settings: ServiceSettings): Promise<void> {
     const { kv, files, log } = this.#agent;
@@ -85,7 +85,7 @@ export class ServiceSources {
     }
   }
 
-  /** Registers what programs had registered, and the services of the settings. */
+  /** Registers the services and checks that were saved in `file` before the restart, and those in the settings. */
   async #restore(file: SavedFile, settings: ServiceSettings, reports: ReadonlyMap<string, unknown>): Promise<void> {
     const { services, checks } = await read(file);
     const errors: unknown[] = [];

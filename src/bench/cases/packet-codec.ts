@@ -22,7 +22,7 @@ interface CodecCase {
   readonly smoke?: boolean;
   readonly datagrams: readonly Uint8Array[];
   readonly records?: number;
-  /** Returns a number that must not be negative. */
+  /** The operation to measure. A negative result means that the codec refused the input, and fails the case. */
   readonly work: (codec: PacketCodec) => number;
 }
 

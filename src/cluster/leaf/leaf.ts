@@ -80,7 +80,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   #stopping: Promise<void> | undefined;
   #forgetSignal: () => void = () => {};
   #isNameTaken = false;
-  /** Ends the wait of start(). */
+  /** Makes start() stop waiting for a core member. */
   #endStart: () => void = () => {};
   readonly #offers = new LeafOffers(
     (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core),
@@ -188,8 +188,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   /**
-   * Sends up to 64 KiB to all members and leaves. Each gets it once, as a 'message' event with `via:
-   * 'broadcast'`. Resolves when the members have answered. Leaves are not counted.
+   * Sends up to 64 KiB to all members and leaves. Each gets it once, as a 'message' event with `via: 'broadcast'`.
+   * Resolves when the members have answered. The result counts only members, not leaves.
    */
   async broadcast(data: Uint8Array | string): Promise<Delivery> {
     const bytes = messageArgument('broadcast', data);
@@ -291,7 +291,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   readonly #askCore: AskCore = (request, data = new Uint8Array(0)) =>
     this.#request(FRAME.ask, [encodeMixed(request, data)]);
 
-  /** Without `core`, any core member may answer. */
+  /** Sends a request to the core member `core`, or to any core member if it is omitted. Resolves with the answer. */
   #request(type: number, fields: readonly Uint8Array[], core?: number): Promise<Uint8Array> {
     return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, core));
   }
@@ -315,7 +315,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
       this.emit('message', { from, data: payload.slice(), via });
     } else if (event.type === 'nameTaken') this.#isNameTaken = true;
     else if (event.type === 'neighbour') {
-      // Leaves also work among themselves, without a core member.
+      // A leaf can work with neighbouring leaves alone, so start() need not wait for a core member any longer.
       if (!this.#settings.requireJoin) this.#endStart();
     } else {
       const core = formatAddress(event.core);
@@ -324,7 +324,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     }
   }
 
-  /** Resolves with false when no core member has taken the leaf in time. */
+  /** Waits for the first core member to accept the leaf. Resolves with false on timeout. */
   async #firstCore(): Promise<boolean> {
     const isAttached = await this.#attachedWithin(START_MS);
     return isAttached || (this.#isNameTaken && this.#attachedWithin(START_NAMED_MS - START_MS));

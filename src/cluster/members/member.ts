@@ -42,8 +42,8 @@ export interface Member {
   /** Metadata that the member has set, at most 512 bytes. */
   readonly meta: Uint8Array;
   /**
-   * `meta` as tags, in the form of Serf: `member.tags.role`. As in Serf, metadata without tags is the value
-   * of the tag `role`, even when it is empty. Decoded at the first access.
+   * `meta` decoded as Serf tags, for example `member.tags.role`. If `meta` is not in the tag format, or is empty, all
+   * of it becomes the value of the tag `role`, as in Serf. Decoded at the first access.
    */
   readonly tags: Tags;
   /**

@@ -39,7 +39,7 @@ export class Members {
   }
 
   after({ added, dictionaries, states, updates, trips }: Change): Members {
-    // A change carries only the new entries of a dictionary, so append them: see Dictionaries.
+    // A change lists only the zone, service and version names that are new, so append them (see Dictionaries).
     for (const key of ['zones', 'services', 'versions'] as const) {
       const more = dictionaries?.[key];
       if (more) this.dictionaries[key] = [...this.dictionaries[key], ...more];

@@ -18,8 +18,8 @@ export interface Handover {
 export interface HandedLinksPort {
   readonly clock: Pick<Clock, 'after'>;
   /**
-   * Returns the nonce source and the kind of cipher. The keys themselves are not used, because each link brings its
-   * own.
+   * Returns the nonce source and the kind of cipher. The encryption keys in the result are not used, because each
+   * handed-over link already has its own.
    */
   keys(): LinkKeys;
   isStalled(member: string): boolean;
@@ -65,7 +65,7 @@ export class HandedLinks {
       keys: this.#port.keys(),
       silentTicksMax,
       session: { handOver: () => false, isStalled: () => this.#port.isStalled(member) },
-      // Lease probes never travel on this link.
+      // `mayConfirm` only decides whether to acknowledge lease probes, and request links never carry those.
       mayConfirm: () => true,
       emit: (event) => this.#events.push(event),
       reject: report,

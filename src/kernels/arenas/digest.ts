@@ -4,7 +4,7 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 
 /** Capacities of a digest. */
 export interface DigestArenaOptions {
-  /** Maximum number of rows of a table. */
+  /** The maximum number of rows in a table of which a digest is computed. */
   readonly capacity: number;
   /** Maximum number of cells of a sketch, ours or theirs. Default 6144, enough for about 4,000 differing items. */
   readonly cellCapacity?: number;
@@ -68,7 +68,7 @@ function sectionsOf(
   };
 }
 
-/** Makes an arena. The key is zero until the caller writes one. */
+/** Creates the arena of a digest kernel. Its hash key is zero until the caller writes one. */
 export function createDigestArena(options: DigestArenaOptions): Arena {
   const { capacity, cellCapacity = 6144, rangeCapacity = 1024, nameCapacity = 8192 } = options;
   checkCount('capacity', capacity, 1, ROWS_MAX);

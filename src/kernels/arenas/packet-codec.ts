@@ -10,7 +10,7 @@ export interface PacketCodecOptions {
   readonly recordCapacity: number;
   /** Bytes for received datagrams, or for one push/pull body. */
   readonly inboxBytes: number;
-  /** Bytes for decompressed datagrams, and for byte fields that were written as lists. */
+  /** Scratch space, bytes. It holds decompressed datagrams, and byte fields that a sender encoded as msgpack arrays. */
   readonly scratchBytes: number;
   /** Whether other threads may read the arena. Default false. */
   readonly shared?: boolean;
@@ -36,7 +36,7 @@ export const STATE_CODEC_SIZES = {
   inboxBytes: 16 * 1024,
   scratchBytes: 4 * 1024,
 } as const;
-/** Above this size the codec for bodies is shrunk after use. Enough for the bodies of most clusters. */
+/** A push/pull codec that has grown beyond this size is shrunk after use. Most clusters stay below it. */
 const STATE_CODEC_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Offsets are u32, and relative offsets are returned as i32. So an arena must stay below 2 GiB. */

@@ -28,7 +28,7 @@ const OFFSET = QUEUE_ENTRY.offset >> 2;
 const LENGTH = QUEUE_ENTRY.length >> 2;
 const ID = QUEUE_ENTRY.id >> 2;
 const TOKEN = QUEUE_ENTRY.token >> 2;
-/** The index of the word of an entry that contains its prefix, lane and state. */
+/** The index, within a queue entry, of the 32-bit word that packs the fields `prefix`, `lane` and `state`. */
 const FACTS = QUEUE_ENTRY.prefix >> 2;
 const NEXT = QUEUE_ENTRY.next >> 2;
 const LANE_SHIFT = 16;
@@ -201,7 +201,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     return this.#heapBytes - (this.#heapBytes >>> 2);
   }
 
-  /** Queues a message that is in the section `in`. */
+  /** Queues the message at `offset` in the arena's input section (`in`). */
   #enqueueMessage(
     key: number,
     offset: number,
@@ -265,8 +265,8 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
   }
 
   /**
-   * Evicts until `entries` entries are free. It evicts in bulk after one sort, because an eviction is cheap only in a
-   * sorted lane.
+   * Evicts messages until the queue has room for `entries` more. It sorts the membership messages once beforehand,
+   * because removing the last one is cheap only when they are sorted.
    */
   #evictFor(entries: number): void {
     const keep = this.capacity - Math.min(entries, this.capacity);
@@ -444,7 +444,9 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     this.#release(entry);
   }
 
-  /** Reports the token of an entry that has left its lane, and frees the entry. */
+  /**
+   * Frees an entry that is no longer queued. If it has a token, the token is added to the list of finished messages.
+   */
   #release(entry: number): void {
     const u32 = this.u32;
     const at = this.#entries + entry * ENTRY_WORDS;
@@ -468,7 +470,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
   }
 }
 
-/** Returns the table as a JsMemberTable, because the twin can read only the rows of its own backend. */
+/** Narrows `table` to a JsMemberTable, or throws. The TypeScript queue cannot read the rows of a native table. */
 function jsTable(table: MemberTable): JsMemberTable {
   if (table instanceof JsMemberTable) return table;
   throw new HearsayError('ERR_ARGUMENT_INVALID', `table: expected one of the backend "js", got "${table.backend}"`);

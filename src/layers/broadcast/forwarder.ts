@@ -18,7 +18,7 @@ import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
-/** The retransmission backoff for a member that gets the message only for itself, in units of the ack timeout. */
+/** The wait after each attempt to send to a member that need not forward the message (level ALONE), in ack timeouts. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
 /** A living member gets at least this many attempts before it counts as silent. A dead member gets only one. */
 const ATTEMPTS_MIN = 4;
@@ -29,32 +29,35 @@ const ATTEMPTS_MIN = 4;
 const REPORT_WAIT_FACTOR = 1;
 /** A delegate (see Forwarder) is replaced after this many unanswered requests for its report. */
 const REQUESTS_MAX = 2;
-/** Our ack timeout is at least this share of the ack timeout that the sender has put into the message. */
+/** Our ack timeout is at least this fraction of the sender's ack timeout, which the message carries in `waitMs`. */
 const BELIEF = 0.75;
 /**
- * If we have sent the message to this many members and none has answered, we wait SLOW_WAITS times longer. A slow
- * network is then more likely than all of them being dead.
+ * If we have sent the message to at least SEVERAL members and none has answered, a slow network is more likely than all
+ * of them being dead. So we wait another SLOW_WAITS ack timeouts before we try other members.
  */
 const SEVERAL = 10;
 const SLOW_WAITS = 3;
 /** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
 const SENDS_PER_TURN = 64;
 
-/** Our delegates must report this many ack timeouts before our own report is due. */
+/** The members we forward to get a deadline this many ack timeouts before ours, so that our own report is on time. */
 const EARLIER_WAITS = 2;
 /**
- * A timer counts as late when it is overdue by this share of the ack timeout. The deadline is then extended by the
- * delay, up to LATE_MS_MAX.
+ * A task's timer counts as late when it fires more than LATE x the ack timeout after its due time. The task is then
+ * postponed by that lateness, but by at most LATE_MS_MAX.
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
-/** The payload limit for a member without this layer: what its own broadcasts carry in a 1,400-byte packet. */
+/** The largest payload, bytes, for a member that lacks the broadcast layer. It must fit in one 1,400-byte packet. */
 const PLAIN_BYTES_MAX = 1384;
-/** The maximum number of members that may wait for our report. Usually few do: all members pick the same delegates. */
+/**
+ * The maximum number of members that may wait for our delivery report. Usually few do, because all members choose the
+ * same delegates (see Forwarder) for a message.
+ */
 const ASKERS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
-/** A member, or our own program, that waits for our report on the interval of `level` that contains us. */
+/** A member, or our own program, that waits for our delivery report on the members of our interval at `level`. */
 interface Asker {
   /** The member that asks; undefined when it is our own program. */
   readonly from: MemberRef | undefined;
@@ -81,22 +84,20 @@ export interface ForwarderParts {
  */
 export class Forwarder {
   readonly id: string;
-  /**
-   * When the message was first sent. All members forget it at about the same time, so that it cannot circulate forever.
-   */
+  /** When the origin sent the message. Members expire it relative to this time, so it cannot circulate forever. */
   readonly startMs: number;
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
-  /** The level of the largest interval that we have covered. Each member in it has a task, or was sent the message. */
+  /** The level of the largest interval of members (interval.ts) to which we have started to forward the message. */
   #level = ALONE;
   #tasks: Task[] = [];
   #askers: Asker[] = [];
   /** Set when the message is a request. */
   readonly request: TreeRequest | undefined;
-  /** The number by which our program knows the request. */
+  /** For a request: the id under which it was passed to our program, which uses that id to answer it. */
   number = 0;
-  /** Our own part of the result; undefined until our program has the message, or has answered it. */
+  /** This member's own entry in the report; undefined until our program has received (or answered) the message. */
   #own: Tally | undefined;
   #endMs: number;
   #hasAnswers = false;
@@ -140,7 +141,7 @@ export class Forwarder {
   /** Handles another member's request for a report. An immediate answer echoes `attempt`, to measure the round trip. */
   answer(from: MemberRef, level: number, attempt = 0): void {
     const { port } = this.#parts;
-    // Ignore a request about a larger interval (a lower level) than the one that we were asked to cover.
+    // Ignore the request if it covers more members than we were asked to forward to. A lower level covers more.
     if (level < this.#level) return;
     const report = (tally: Tally, echo = 0): void => {
       const body = encodeReport(this.id, level, tally, echo);
@@ -172,7 +173,7 @@ export class Forwarder {
     this.tick(nowMs);
   }
 
-  /** Forwards the message to the members of our interval of `message.level` that have not been sent it yet. */
+  /** Forwards the message within our interval (interval.ts) at `message.level`, skipping the parts already served. */
   cover(nowMs: number, message: TreeMessage): void {
     const { avoided, level, waitMs, wantsReport } = message;
     this.#endMs = Math.max(this.#endMs, nowMs + message.timeMs);
@@ -194,7 +195,7 @@ export class Forwarder {
     this.tick(nowMs);
   }
 
-  /** Calls `report` when the result for our interval of this level is complete. */
+  /** Calls `report` with the total result, once all members of our interval at `level` are accounted for. */
   ask(level: number, report: (tally: Tally) => void, from?: MemberRef): void {
     const asker = { from, level, report, isReported: false };
     this.#askers.push(asker);
@@ -249,7 +250,7 @@ export class Forwarder {
     if (!this.isLong) this.#tasks = [];
   }
 
-  /** The largest member count that an honest report can have, allowing for member lists that differ a little. */
+  /** The most members that a valid report for this task can count. The slack allows for member lists that differ. */
   #mostOf({ single, interval }: Task): number {
     if (single) return 1;
     const [first, end] = rangeOf(this.#parts.port.view.places, interval);
@@ -287,7 +288,7 @@ export class Forwarder {
     return isLate;
   }
 
-  /** Ends the work. Members that have not answered count as silent. */
+  /** Gives up on all unfinished tasks, and reports their members as silent. */
   end(): void {
     const { places } = this.#parts.port.view;
     for (const task of this.#tasks) {
@@ -336,9 +337,8 @@ export class Forwarder {
     }
     const { places } = port.view;
     if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
-    // The seed decides which delegates we choose. Long messages that are sent whole use our name, so they get the same
-    // delegates and reuse the links to them. All others, including each part of a split message, use their id, which
-    // spreads the load.
+    // The seed determines the delegates, the members that forward for us. A long, unsplit message uses our name, so
+    // that all such messages reuse the same delegates and links. Any other message uses its id, to spread the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
     for (const i of inTurn(places, interval, seed)) {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
@@ -357,7 +357,7 @@ export class Forwarder {
     const { port, silence } = this.#parts;
     const isLiving = port.find(member.name) === member;
     const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
-    // A dead member gets one attempt only. Retransmitting would hold the sender's window, and delay later messages.
+    // A dead member gets only one attempt. Retries would keep this message in flight, and so delay later ones.
     if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
@@ -385,7 +385,7 @@ export class Forwarder {
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const message = this.#message;
     const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
-    // Short messages must not depend on TCP just because they were batched, so fall back to a packet.
+    // Use a packet for a short message, and for a small batch whose stream failed: batching must not require TCP.
     if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
       port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
       return;
@@ -394,8 +394,8 @@ export class Forwarder {
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
       asked.hasStreamFailed = problem !== undefined;
-      // The stream has delivered the message. If the ack is lost, requesting a report is cheaper than resending the
-      // message.
+      // The member now has the message. Mark it as working, so that after a lost ack we only request its report, which
+      // is cheaper than resending the message.
       if (problem === undefined) asked.isWorking = true;
     };
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
@@ -419,8 +419,8 @@ export class Forwarder {
   }
 
   /**
-   * True when a member can read this message. The sender of a batch may not have known of a member that cannot read
-   * batches.
+   * False when the message is a batch and `member` cannot read batches. The origin may have sent a batch because it did
+   * not know of that member yet.
    */
   #isReadBy(member: MemberRef): boolean {
     return !this.#message.isBatch || this.#parts.port.readsBatches?.(member) === true;
@@ -441,13 +441,13 @@ export class Forwarder {
   }
 
   /**
-   * The ack timeout for a packet. It includes the timeout that upstream members have measured, because the network may
-   * be slow at the moment.
+   * The ack timeout for a packet, ms. It is at least BELIEF x the timeout that the message's sender has measured,
+   * because the sender may have noticed that the network is slow at the moment.
    */
   #packetWaitMs(to?: MemberRef): number {
     const { port, silence, timeouts, queuedMs } = this.#parts;
     const waitMs = timeouts.packetMs(to !== undefined && this.#isFar(to));
-    // Do not extend the timeout for a member that has been silent, because a dead member must not slow down a burst.
+    // A member that is known to be silent gets only the base timeout, so that a dead member cannot slow down a burst.
     if (to && !silence.isEmpty && silence.lasts(port.view.places.positionOf(to.name))) return waitMs;
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
@@ -469,7 +469,7 @@ export class Forwarder {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
-  /** Returns until when to keep waiting if nobody at all has answered (see SEVERAL), or else 0. It is set only once. */
+  /** Returns a later deadline, computed once, if we have SEVERAL or more tasks and no answer yet. Otherwise 0. */
   #patientUntilMs(nowMs: number): number {
     if (this.#hasAnswers || this.#tasks.length < SEVERAL) return 0;
     this.#slowUntilMs ??= nowMs + SLOW_WAITS * this.#waitMs();
@@ -516,7 +516,7 @@ export class Forwarder {
     return tasks;
   }
 
-  /** Adds tasks. `isWrittenOff` is true when their members were already reported as silent. */
+  /** Adds tasks. `isWrittenOff` means that their members were already reported as silent, and must not count again. */
   #add(nowMs: number, tasks: readonly Task[], isWrittenOff = false): void {
     for (const task of tasks) {
       this.#tasks.push(task);

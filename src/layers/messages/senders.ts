@@ -20,7 +20,7 @@ const SENDERS_MAX = 131_072;
 /** An envelope as it arrived. */
 export interface Arrival {
   readonly envelope: Envelope;
-  /** The member at the address from which it came. */
+  /** The member that has the envelope's source address. */
   readonly by: MemberRef;
   readonly isReliable: boolean;
 }
@@ -32,9 +32,9 @@ interface Held extends Arrival {
 interface Sender {
   /** The difference between our clock and the sender's. undefined until the sender has reported its clock. */
   offsetMs: number | undefined;
-  /** Envelopes that wait for the sender's clock. */
+  /** Envelopes that are held back until the sender has reported its clock. */
   held: Held[];
-  /** The id of our request for the clock. */
+  /** The random id of our request for the sender's clock. The answer must echo it. */
   requestId: number;
   tries: number;
   askedMs: number;
@@ -93,7 +93,7 @@ export class Senders {
     }
   }
 
-  /** Repeats requests without an answer, and drops envelopes that have waited too long. */
+  /** Resends unanswered clock requests, and drops envelopes that have been held for HELD_MS. */
   tick(nowMs: number): void {
     this.dueMs = undefined;
     for (const [name, sender] of this.#waiting) {
@@ -147,8 +147,8 @@ export class Senders {
     this.#heldBytes += data.length;
     sender.held.push(held);
     if (sender.held.length > 1) {
-      // A request for the sender's clock is already open. Repeat it only if this envelope came from another process
-      // (`by`) than the previous one, because that earlier process may have been replaced and will never answer.
+      // We have already asked for the sender's clock. Ask again only if this envelope came from a different process
+      // (`by`) than the previous one. The process that we asked may then have been replaced, and would never answer.
       if (sender.held.at(-2)?.by !== held.by) this.#ask(nowMs, sender);
       return;
     }

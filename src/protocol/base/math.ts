@@ -52,7 +52,8 @@ function nodeScale(n: number): number {
 function calculatedScale(n: number): number {
   if (n <= 10) return 1000;
   const exponent = ceilLog10(n);
-  // For other n, 1000 x log10 n is not an integer, so rounding errors do not change the truncated value.
+  // Math.log10() may be slightly off for a power of ten, so use the exact exponent there. For any other n, 1000 x log10
+  // n is not an integer, so a rounding error does not change the truncated value.
   return 10 ** exponent === n ? 1000 * exponent : Math.trunc(1000 * Math.log10(n));
 }
 

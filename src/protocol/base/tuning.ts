@@ -1,6 +1,6 @@
 /**
- * Smallest udpBufferBytes: enough for one alive message with the longest name and metadata, plus the bytes that sealing
- * adds.
+ * The smallest `udpBufferBytes`. It fits one alive message with the longest name and metadata, plus the overhead of
+ * label and encryption.
  */
 export const UDP_BUFFER_BYTES_MIN = 1400;
 /** Largest UDP payload over IPv4. */
@@ -34,7 +34,7 @@ export const TUNING = {
   indirectChecks: { default: 3, min: 0, max: 64 },
   /** Do not fall back to a TCP ping when UDP gets no answer. */
   disableTcpPings: { default: false },
-  /** A slow member probes up to this many times more slowly. */
+  /** A member that finds itself slow or overloaded lengthens its probe interval by up to this factor. */
   awarenessMaxMultiplier: { default: 8, min: 1, max: 32 },
   /** Shortest time for a suspected member to answer: this x log10(members) x `probeIntervalMs`. */
   suspicionMult: { default: 4, min: 1, max: 1000 },
@@ -44,8 +44,8 @@ export const TUNING = {
    */
   suspicionMaxTimeoutMult: { default: 6, min: 1, max: 1000 },
   /**
-   * Above 0, phi accrual finds failures instead of SWIM's probes. A member is declared dead when the
-   * probability that it is only late is below 10^-this. 8 is a usual value.
+   * A value above 0 replaces SWIM's probes with the phi accrual failure detector. A member is declared dead when the
+   * probability that it is merely late falls below 10^-phiThreshold. 8 is a usual value.
    */
   phiThreshold: { default: 0, min: 0, max: 300, isFraction: true },
   /** Time between two rounds of gossip. 0 = updates travel only with probes. */
@@ -98,13 +98,13 @@ export const TUNING = {
   /** Send each change to all members of the fast profile at once, in place of gossip. */
   urgentNews: { default: false },
   /**
-   * Announce that this node runs hearsay. Without it every byte is memberlist's, and all features that only hearsay has
-   * are off.
+   * Announce that this node runs hearsay. When false, the node uses only memberlist's wire format, and all features
+   * that only hearsay has are off.
    */
   extensions: { default: true },
   /** Compress packets when that makes them shorter, and all streams. */
   compression: { default: true },
-  /** A proxy in front of this node removes the `label`: refuse packets that have one. */
+  /** Set this when a proxy in front of this node strips the `label`. Packets that still have one are refused. */
   skipInboundLabelCheck: { default: false },
 } as const satisfies Readonly<Record<string, Rule>>;
 
@@ -144,8 +144,8 @@ const PRESETS = {
     gossipToTheDeadMs: 15_000,
   },
   /**
-   * Like lan, but all members with this profile learn of a failure of such a member within a second (protocol
-   * §24). Other members are treated as in lan. For networks with round trips of a few ms.
+   * Like `lan`, but members with this profile learn of each other's failures within a second (protocol §24). Members
+   * with other profiles are treated as in `lan`. For networks with round trips of a few ms.
    */
   fast: { ringIntervalMs: 250, urgentNews: true },
 } as const satisfies Readonly<Record<string, Partial<TuningValues>>>;
@@ -158,8 +158,8 @@ export const DEFAULT_PROFILE: ProfileName = 'fast';
 export const PROFILE_NAMES = Object.keys(PRESETS) as readonly ProfileName[];
 
 /**
- * The tuning values that decide how soon SWIM declares a member dead. In the fast profile the ring would overrule them,
- * because it detects a failure first.
+ * The tuning values that decide how soon SWIM declares a member dead. They have little effect in the fast profile,
+ * where the heartbeats between ring neighbours detect a failure first.
  */
 const DETECTION: readonly TuningName[] = [
   'probeIntervalMs',

@@ -27,19 +27,19 @@ export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
   offload: HeartbeatOffload | undefined;
-  /** The encryption keys that were current when we gave the offload its heartbeat datagrams. */
+  /** The keys with which the cached heartbeat datagrams were encrypted. `isOutdated` compares them with the keyring. */
   #keys: readonly Uint8Array[] | undefined;
   #own: (Neighbour & { readonly ext: number }) | undefined;
   /** A hash of the digests in our heartbeat, to detect when they change. */
   #ownDigest = 0;
-  /** True once the offload has been set to receive the heartbeats of the current successor. */
+  /** True once listen() has told the HeartbeatOffload to consume the current successor's heartbeats. */
   #isTaken = false;
-  /** True while the offload waits longer than usual. */
+  /** True while the heartbeat timeout is above its minimum, because of late heartbeats or a poor local health score. */
   #isLenient = false;
-  /** The offload's counters at the last call of count(). */
+  /** How many heartbeats the HeartbeatOffload had sent and received at the last call of count(). */
   #sent = 0;
   #taken = 0;
-  /** Lengths of the offload's datagrams. */
+  /** The size of one heartbeat that the HeartbeatOffload sends, and of one that it receives, for the statistics. */
   #sentBytes = 0;
   #takenBytes = 0;
   /** When the last heartbeat came, and from which member. */
@@ -62,7 +62,7 @@ export class Heartbeats {
     return this.#keys !== config.keyring?.keys || (this.#own !== undefined && this.#own.ext !== self.ext);
   }
 
-  /** Makes the offload send our current heartbeat to our predecessor. */
+  /** Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval. */
   send(nowMs: number, { slot, generation }: Neighbour): void {
     const { checksums, config, members, self } = this.#context;
     let digest = members.stateDigest;
@@ -120,7 +120,7 @@ export class Heartbeats {
     return heartbeatGraceMs(this.#context.config, this.#lateness.timeoutMs(0));
   }
 
-  /** True while the offload waits for the heartbeats of our successor. It reports only late ones. */
+  /** True while the HeartbeatOffload consumes our successor's heartbeats. The engine then hears only of late ones. */
   get isTaken(): boolean {
     return this.#isTaken && this.offload?.isListening === true;
   }
@@ -147,7 +147,7 @@ export class Heartbeats {
     awareness.apply(-newTaken);
     reachability.onPinged();
     if (!this.#isLenient) return;
-    // The offload consumes only punctual heartbeats, so each counts as a lateness of 0.
+    // Every heartbeat that the HeartbeatOffload consumed was on time, so record a lateness of 0 for each.
     for (let i = 0; i < Math.min(newTaken, ON_TIME_MAX); i++) this.#lateness.add(0);
     this.offload.setTimeoutMs(this.#nextTimeoutMs());
   }
@@ -172,7 +172,7 @@ export class Heartbeats {
 /** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const ping = new Uint8Array(PING_BYTES_MAX);
 
-/** Our present heartbeat for a member. */
+/** Encodes our current heartbeat, addressed to the member in `slot`. */
 export function encodeHeartbeat({ checksums, members, self }: Context, slot: number): Uint8Array {
   const digests = encodeDigests(
     members.isRepaired(slot) && members.isRepaired(members.selfSlot)

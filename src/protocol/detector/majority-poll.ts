@@ -12,8 +12,8 @@ import { POLL, type StageOf } from './transitions.ts';
  */
 const LEAD = 16;
 /**
- * The maximum number of probers in a poll. Each attempt adds as many probers as are still needed to reach LEAD, plus
- * some spares.
+ * A poll asks at most POLLED_MAX members (the probers). Each attempt asks as many new probers as the winning margin
+ * LEAD still requires, plus SPARE_PROBERS.
  */
 const POLLED_MAX = 64;
 const SPARE_PROBERS = 6;
@@ -21,7 +21,9 @@ const ATTEMPTS = 3;
 
 type Probers = readonly number[];
 
-/** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
+/**
+ * Starts majority polls. A won poll raises the evidence of a dead declaration to EVIDENCE.confirmed (protocol §12.5).
+ */
 export class MajorityPolls {
   readonly #port: PingPort;
   /** The recent peak number of living members, minus those that have left since. */
@@ -33,7 +35,7 @@ export class MajorityPolls {
     this.#port = port;
   }
 
-  /** Call this in each protocol period. */
+  /** Updates `#size`, the cluster size of which a poll needs a majority. Call this in each protocol period. */
   noteSize(nowMs: number): void {
     const { members, stats, unverified } = this.#port.context;
     this.#size -= stats.memberEvents.leave - this.#leaves;
@@ -63,9 +65,11 @@ export class MajorityPolls {
 }
 
 /**
- * Finds out whether a majority of the cluster can reach us but not the accused. Each prober pings the accused itself,
- * because a partition heals link by link, so the prober may reach the accused before we do. After a confirmed crash, it
- * is enough that the probers answer us.
+ * Finds out whether a majority of the cluster can reach us but cannot reach the accused member.
+ *
+ * We ask other members (the probers) to ping the accused. Our own pings are not enough: a partition heals link by link,
+ * so a prober may reach the accused before we can. If the accused is known to have crashed, the probers only have to
+ * answer a ping from us.
  */
 export class MajorityPoll {
   /** A prober that has received an ack from the accused. If there is one, the poll fails. */
@@ -77,9 +81,9 @@ export class MajorityPoll {
   readonly #probers: Probers;
   readonly #half: number;
   /**
-   * The recent peak size of the cluster divided by the number of live members. Only live members can be polled, but
-   * failed members must count as silent voters. So `#lead` multiplies the number of asked probers by this factor, as if
-   * a proportional number of failed members had been asked too.
+   * The factor that makes failed members count as silent voters, although only live members can be polled. It is the
+   * cluster's recent peak size divided by the number of live members. `#lead` multiplies the number of asked probers by
+   * it.
    */
   readonly #weight: number;
   /** The pings that we have asked the probers to send, in the order of the probers. */
@@ -87,7 +91,7 @@ export class MajorityPoll {
   readonly #silent = new Map<number, Ping>();
   readonly #isThorough: boolean;
   #attempts = 0;
-  /** When the last answer came, and until when send() waits for further late answers before it asks again. */
+  /** When the last prober answered. If answers are arriving late, send() sends nothing until `#awaitedMs`. */
   answeredMs = LONG_AGO_MS;
   #awaitedMs = LONG_AGO_MS;
   #ackEndMs: number | undefined;
@@ -124,8 +128,8 @@ export class MajorityPoll {
   }
 
   /**
-   * True while a poll that covers only a sample of a large cluster is open and can still be won. Winning requires that
-   * more than half of the members are live (`#weight` < 2).
+   * True while the poll is open, uses a full sample of POLLED_MAX members, and can still be won. It can be won only if
+   * more than half of the cluster is live (`#weight` < 2).
    */
   get isUndecided(): boolean {
     return this.#probers.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';

@@ -55,7 +55,10 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     return this.port.context.members.generation(this.slot) === this.generation;
   }
 
-  /** True while the target has refuted nothing since the ping was created, and its status is no worse than `status`. */
+  /**
+   * True while the target still has the process and incarnation that it had when the ping was created, and its status
+   * is no worse than `status`.
+   */
   isCurrent(status: number = STATUS.alive): boolean {
     const { members } = this.port.context;
     return (
@@ -75,14 +78,14 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
 
   onEnd(_nowMs: number, _lateMs: number): void {}
 
-  /** Sets the time of onStep(). */
+  /** Schedules onStep() for the time `ms`, replacing any earlier schedule. */
   stepAt(ms: number): void {
     const { timers } = this.port.context;
     timers.cancel(this.#stepToken);
     this.#stepToken = timers.schedule(ms, TIMER.pingStep, this.seqNo);
   }
 
-  /** Sets the time of onEnd(). */
+  /** Schedules onEnd() for the time `ms`, replacing any earlier schedule. */
   endAt(ms: number): void {
     const { timers } = this.port.context;
     timers.cancel(this.#endToken);

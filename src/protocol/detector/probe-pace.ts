@@ -9,13 +9,13 @@ const CALM_PERIODS = 5;
 export const IDLE_PERIODS = 4;
 
 /**
- * Plans the protocol periods (protocol §11.2). Members of the fast profile are idle while nothing happens,
- * because the ring watches all of them. They skip most periods (§24.8).
+ * Schedules the protocol periods (protocol §11.2). In a quiet cluster, a member of the fast profile becomes idle and
+ * skips most periods (§24.8). That is safe because ring heartbeats already monitor those members.
  */
 export class ProbePace {
   readonly #context: Context;
   #token = 0;
-  /** When the last period began, and when something last happened. */
+  /** When the last period began, and when start() or resume() last signalled that regular probes are needed. */
   #beganMs = 0;
   #activeMs = LONG_AGO_MS;
   #isIdle = false;
@@ -46,7 +46,8 @@ export class ProbePace {
     let periods = 1;
     // Many members may have started together. Giving the first idle interval a random length desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);
-    // Keep the phase. Otherwise members whose timers were late at the same moment would stay synchronized.
+    // Count the next period from when this one was due, not from when its timer fired. Otherwise members whose timers
+    // were delayed by the same stall would probe in step from then on.
     this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;
     this.#schedule(this.#beganMs + periods * periodMs);
     return this.#isIdle;

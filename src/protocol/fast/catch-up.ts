@@ -4,15 +4,15 @@ import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
 /**
- * A catch-up resends the deaths that are younger than this, ms. An overloaded cluster can take most of a minute to
- * declare a leader dead. If the catch-up left out the first deaths of that time, the leader's slice would learn of them
- * only by repair on the ring, one member after the other.
+ * A catch-up resends the deaths of the last RECENT_MS. This must cover the whole time for which a slice leader, which
+ * relays updates to a group of members, was dead but not yet declared so. In an overloaded cluster that can be most of
+ * a minute. The group learns of any older death only by repair on the ring, one member after the other.
  */
 const RECENT_MS = 120_000;
 
 /**
- * Resends the recent deaths to members that missed them because their slice leader was dead (protocol §24.4). Sending
- * thousands of deaths takes several turns.
+ * Resends the recent deaths to members that missed them because their slice leader, the member that relays updates to
+ * them, was dead (protocol §24.4). Sending thousands of deaths takes several turns.
  */
 export class CatchUp {
   readonly #context: Context;

@@ -22,7 +22,7 @@ export class Mismatch {
   /** No exchange may begin before this time. */
   exchangeMs = LONG_AGO_MS;
   #ours: number | undefined;
-  /** The time from which the successor's heartbeats should carry the same digest as ours. */
+  /** When our digest last changed, plus timer lag. A successor's heartbeat after this time should match our digest. */
   #settledMs = LONG_AGO_MS;
   /** Since when the two digests have differed; undefined while they are equal. */
   #sinceMs: number | undefined;

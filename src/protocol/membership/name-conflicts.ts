@@ -40,18 +40,21 @@ export class NameConflicts {
     if (record.number > members.incarnation(slot)) this.#reports.push((now) => this.watcher?.onMoved(now, slot, other));
   }
 
-  /** True when the record is an entry of a member's state that lists our name with this status at another address. */
+  /**
+   * True when `record`, an entry about our name in a peer's push/pull state, has this status and an address that is not
+   * ours.
+   */
   isOfOtherProcess(record: RecordView | undefined, status: number): record is RecordView {
     if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
     const { config, self } = this.#context;
-    // A row of a delta exchange that is not alive has no address.
+    // The address may be missing: a delta exchange omits it for members that are not alive.
     return record.addrLength > 0 && !sameEndpoint(record.address(config.address.port), self.address);
   }
 
   /** Called when another member reports our name as alive at another address. */
   onContested(record: RecordView, slot: number, urgency: number): void {
-    // Until it is clear which process owns our name, pass on this record about the other process instead of refuting
-    // it. Every member that lists the other address would treat our refutation as a conflict.
+    // Relay the record instead of refuting it, until it is clear which of the two processes owns our name. A refutation
+    // would be reported as a name conflict by every member that lists the other address.
     this.#updates.relayAlive(record, slot, this.#incarnationIn(record), urgency);
     this.report(record, STATUS.alive);
   }
@@ -62,14 +65,14 @@ export class NameConflicts {
     this.#reports.push((nowMs) => this.watcher?.onOwnName(nowMs, other, incarnation, status));
   }
 
-  /** Call this when all changes are applied. */
+  /** Runs the queued calls to `watcher`. Call this after all membership changes have been applied. */
   flush(nowMs: number): void {
     if (this.#reports.length > 0) for (const report of this.#reports.splice(0)) report(nowMs);
   }
 
   /**
-   * The incarnation that others know for our name. As in the member table, it is at most LEAP_MAX above ours, so that a
-   * forged update cannot raise us to the largest incarnation.
+   * The incarnation that `record` gives for our name, capped at LEAP_MAX above our own. The cap, which the member table
+   * also applies, keeps a forged update from raising our incarnation to the maximum.
    */
   #incarnationIn(record: RecordView): number {
     const { members } = this.#context;

@@ -55,13 +55,13 @@ export class Gate {
   }
 
   /**
-   * Returns the FAST_PATH bits of the messages that may bypass filter(). `leader` is the slot of our slice leader.
+   * Returns the FAST_PATH bits of the messages that the member table may handle directly, without filter(). `leader` is
+   * the slot of our slice leader, the member that relays updates to us.
    *
-   * With `allowedCidrs`, only joins need the filter, because the addresses of live members have already passed it.
+   * With `allowedCidrs`, joins are excluded. Other messages concern live members, whose addresses were checked already.
    *
-   * With zones, the table may merge only updates from a leader in our own zone. The table knows nothing about zones,
-   * but that leader has applied the same rules as we would. Pings also go to the engine, which counts the traffic
-   * between zones.
+   * With zones, only updates from a leader in our own zone qualify. The table cannot apply the zone rules, but such a
+   * leader has applied them already. Pings are excluded, because the engine must count the traffic between zones.
    */
   fastPathBits(leader: number): number {
     const { config, scope, self } = this.#context;
@@ -99,7 +99,10 @@ export class Gate {
     return true;
   }
 
-  /** True when the current datagram may cause these packets. Refusals are counted. */
+  /**
+   * Charges an answer to the budget of the datagram being handled. Returns false, and counts a refusal, if the answer
+   * exceeds it. The byte limit applies only to non-members.
+   */
   allows(asker: Asker, packets: number, bytes: number): boolean {
     if (packets > this.#packetsLeft || (!asker.isMember && bytes > this.#bytesLeft)) {
       this.#context.stats.answersRefused++;
@@ -111,9 +114,11 @@ export class Gate {
   }
 
   /**
-   * Returns the sender of the request in this record, which came from `from`. `slot` is the claimed member, -1 when we
-   * do not know it. The record may name a reply address that differs from `from`, because NAT rewrites source
-   * addresses. We trust that address only if it has the same IP as `from`, or is the address of the claimed member.
+   * Determines where to answer the request in `record`, whose datagram came from the address `from`. `slot` is the
+   * member that the record names as its sender, or -1 if we do not know that member.
+   *
+   * The record may give a reply address other than `from`, because NAT rewrites source addresses. We use the reply
+   * address only if it has the same IP as `from`, or is the address of the member in `slot`.
    */
   asker(record: RecordView, from: Address, slot: number): Asker {
     const { members } = this.#context;
@@ -135,7 +140,7 @@ export class Gate {
     return (slot >= 0 && sameEndpoint(members.address(slot), address)) || members.slotAt(address) >= 0;
   }
 
-  /** Marks the refused records among [first, first + count), which came together. */
+  /** Checks `count` records that arrived together, starting at `first`, and flags those that the table must skip. */
   filter(codec: PacketCodec, first: number, count: number): void {
     if (this.isOpen) return;
     for (let i = first; i < first + count; i++) this.#filterOne(this.#record.of(codec, i));
@@ -154,7 +159,8 @@ export class Gate {
       : kind === MESSAGE.suspect || kind === MESSAGE.dead;
     if (!scope.isPart || !isAccusation) return true;
     const subject = members.find(record.name);
-    // A node state does not name its accuser. Accept it only about members in our scope, which can refute it in time.
+    // A push/pull entry does not name its accuser, so the accuser's zone cannot be checked. Count it only if the
+    // accused is in our scope (see Scope), because such a member can refute it in time.
     return subject < 0 || (isState ? scope.has(subject) : scope.believes(kind, subject, members.find(record.from)));
   }
 

@@ -34,7 +34,7 @@ export class RecordView implements AliveParts {
   get packet(): number {
     return this.#word(RECORD.packet);
   }
-  /** The incarnation, or the sequence number. */
+  /** The incarnation in a record about a member, or the sequence number in a ping or its answer. */
   get number(): number {
     return this.#word(RECORD.number);
   }
@@ -63,7 +63,7 @@ export class RecordView implements AliveParts {
     }
     return (mixBits(high) >>> 11) * 2 ** 32 + mixBits(low);
   }
-  /** Name of the accuser, or of the member that asks. */
+  /** The accuser's name in a suspect or dead message, or the sender's name in a ping or indirect ping. */
   get from(): Uint8Array {
     return this.#span(RECORD.fromOffset);
   }
@@ -111,7 +111,7 @@ export class RecordView implements AliveParts {
     return this.#equals(RECORD.fromOffset, name);
   }
 
-  // Where the parts of an alive message are, for encodeAliveAgain().
+  // The buffer, and the offsets and lengths of an alive message's fields in it. encodeAliveAgain() reads these getters.
   get bytes(): Uint8Array {
     return this.#u8;
   }
@@ -232,7 +232,10 @@ export function nextAccused({ recordsOffset, u8 }: PacketCodec, first: number, e
   return end;
 }
 
-/** Without extensions we pass on only what memberlist would: no capability flags and no layers. */
+/**
+ * Strips the capability flags and layers from these records. A node with `extensions` off calls this, so that it
+ * forwards only what memberlist would.
+ */
 export function forgetExtensions(codec: PacketCodec, first: number, count: number): void {
   for (let i = first; i < first + count; i++) {
     const record = RECORDS.of(codec, i);

@@ -7,12 +7,15 @@ import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/
  */
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
-/** Minimum capacity for unverified members, as far as the table allows. */
+/** Even during a flood of spoofed members, the table may hold this many unverified ones (see membersMax()). */
 const CAPACITY_MIN = 1024;
-/** How many unverified members are evicted at a time, and how often, ms. An eviction costs up to 10 ms. */
+/**
+ * The maximum number of unverified members per eviction, and the pause between evictions, ms. Each eviction takes up to
+ * 10 ms.
+ */
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
-/** Extra probes of unverified members per protocol period, while this node is flooded (see UnverifiedMembers). */
+/** How many extra probes go to unverified members in each protocol period, during a flood of spoofed members. */
 export const UNVERIFIED_PER_PERIOD = 16;
 
 /**
@@ -37,24 +40,27 @@ export class UnverifiedMembers {
     this.#kernels = kernels;
   }
 
-  /** Sets the callback for when we become flooded, and when that ends. */
+  /** Sets the callback that runs whenever a flood of spoofed members begins or ends (`isFlooded` changes). */
   onFlood(watch: () => void): void {
     this.#watch = watch;
   }
 
-  /** True while most unverified members do not answer. */
+  /** True during a flood of spoofed members, which we infer when most probes of unverified members fail. */
   get isFlooded(): boolean {
     return this.#isFlooded;
   }
 
-  /** A PICK bit for sample(). While we are flooded it selects only members that we have heard from. */
+  /**
+   * The PICK flag to pass to the table's sample(). During a flood of spoofed members, it makes sample() prefer the
+   * members that we have heard from.
+   */
   get pick(): number {
     return this.#isFlooded ? PICK.heardFirst : 0;
   }
 
   /**
-   * The cluster size for the protocol's formulas. While we are flooded, it is capped at twice the number of members
-   * that we have heard from.
+   * The cluster size to use in the protocol's formulas. During a flood of spoofed members, it is capped at twice the
+   * number of members that we have heard from.
    */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
@@ -62,8 +68,9 @@ export class UnverifiedMembers {
   }
 
   /**
-   * The limit on the number of members. While we are flooded, it is lowered so that unverified members can take only a
-   * quarter of the `configured` limit, or CAPACITY_MIN if that is more.
+   * The limit on the number of members, normally `configured`. During a flood of spoofed members, it is lowered to the
+   * verified members plus an allowance for unverified ones. The allowance is a quarter of `configured`, but at least
+   * CAPACITY_MIN.
    */
   membersMax(configured: number): number {
     if (!this.#isFlooded) return configured;
@@ -92,7 +99,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * Marks a member as verified although we have not heard from it, because its zone or its ring neighbours watch it.
+   * Marks a member as verified although we have not heard from it. Call this for a member that others monitor and would
+   * report as dead: the members of its own zone, or its ring neighbours.
    */
   vouchFor(slot: number): void {
     const { u8 } = this.#kernels.table;
@@ -100,7 +108,10 @@ export class UnverifiedMembers {
     u8[at] = (u8[at] as number) | ROW_FLAG.heard;
   }
 
-  /** Call this when a random sample contained no unverified member. That counts as evidence against a flood. */
+  /**
+   * Call this when a random sample of members contained no unverified one. That suggests that the table is not full of
+   * spoofed members, so it lowers the flood score.
+   */
   onNoneFound(): void {
     this.#rate(-1);
   }
@@ -125,7 +136,8 @@ export class UnverifiedMembers {
     this.#evictedMs = nowMs;
     const { table } = this.#kernels;
     const count = table.u32[HEADER.live >>> 2] as number;
-    // Jump to the end of the probe list, because that is where dead members are removed.
+    // Move the probe cursor to the end of the probe list, because nextProbe() removes dead members only when it wraps
+    // around.
     table.u32[TABLE.probeIndex >>> 2] = count;
     const first = table.orderOffset >>> 2;
     // The probe list is in random order, so its first entries are a random sample.
@@ -142,7 +154,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * While we are flooded, moves round-robin probing past the next unverified members. Returns their number.
+   * During a flood of spoofed members, advances the round-robin probe cursor to the next verified member. Returns how
+   * many unverified members it skipped.
    */
   skipLikelySpoofed(): number {
     if (!this.#isFlooded) return 0;
@@ -183,8 +196,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * Removes the queued updates about unverified members. When a flood is detected, such updates already fill the queue
-   * and delay those about real members.
+   * Called when a flood of spoofed members is detected. It removes the updates about unverified members from the
+   * broadcast queue, because they already fill it and delay the updates about real members.
    */
   #enterFlood(): void {
     this.countHeard();

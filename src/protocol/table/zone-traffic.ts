@@ -19,7 +19,10 @@ export class ZoneTraffic {
     this.#byZone = byZone;
   }
 
-  /** Call this before sending to a member. It caches the member's address, so that count() needs no search. */
+  /**
+   * Call this before sending to a member. If it is in another zone, this puts its address into the table's lookup
+   * cache, which is the only place where count() looks.
+   */
   expect(slot: number): void {
     if (!this.#zones.has(slot)) this.#members.slotAt(this.#members.address(slot));
   }

@@ -12,7 +12,7 @@ const SHAPES = {
   thirds: { sides: 3, isCut: (from: number, to: number) => from !== to },
   minority: { sides: 5, isCut: (from: number, to: number) => (from === 0) !== (to === 0) },
   'one-way': { sides: 2, isCut: (from: number, to: number) => from < to },
-  /** The third side reaches both others. */
+  /** Sides 0 and 1 are cut off from each other, but side 2 reaches both. */
   bridged: { sides: 3, isCut: (from: number, to: number) => from + to === 1 },
 } as const;
 
@@ -30,7 +30,7 @@ export type Step =
 
 export interface Scale {
   readonly members: number;
-  /** Time with faults, ms. The time for settling comes on top. */
+  /** The total time during which faults are injected, ms. It excludes the time that the cluster gets to recover. */
   readonly faultsMs: number;
   /** Mean time between two faults, ms. */
   readonly gapMs: number;
@@ -67,8 +67,8 @@ const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
 const ENCRYPTED_ONE_IN = 8;
 export const KEYS = { first: btoa('the first of two'), next: btoa('and the next one') } as const;
 /**
- * A run with at least `members` members begins by cutting one of them off for `ms`. This tests the registry's mass-loss
- * protection, which needs a cluster of that size.
+ * If the cluster has at least `ISOLATION.members` members, the run begins by isolating one member for `ISOLATION.ms`.
+ * This tests the registry's mass-loss protection, which does not apply in smaller clusters.
  */
 const ISOLATION = { members: 10, ms: 10_000 } as const;
 
@@ -77,7 +77,7 @@ export function drawSchedule(seed: number, scale: Scale): Step[] {
   return new Drawing(seed, scale).steps;
 }
 
-/** Throws when a guarantee is broken. */
+/** Executes the steps of a schedule in order. Throws when the cluster violates a guarantee. */
 export async function playSchedule(run: ChaosRun, steps: readonly Step[], { operationMs }: Scale): Promise<void> {
   for (const step of steps) {
     if (step.kind === 'start') await run.start(step.placement);

@@ -39,8 +39,8 @@ export class CalmChecker implements Checker {
   }
 
   /**
-   * Throws when more packets were sent than probing needs. `periodMs` is the shortest protocol period of all
-   * nodes' clocks.
+   * Ends the check, and throws if more packets were sent than probing needs. The nodes' clocks may run at different
+   * rates, so pass the protocol period of the fastest clock as `periodMs`.
    */
   end(simulation: Simulation, periodMs: number): void {
     const since = this.#since;

@@ -91,8 +91,7 @@ export class SimBridge implements Bridge {
       deliver: (events) => this.#toProgram(() => sink.peerLinks(events)),
       handOver: (link, connection) => this.#handOver(link, connection),
     };
-    // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
-    // Cluster.start().
+    // Emit a 'join' for each live member that the node already knows, as a real Cluster does after Cluster.start().
     for (const member of this.#members.read()) {
       if (member.status === STATUS.alive || member.status === STATUS.suspect) this.onEvent({ type: 'join', member });
       if (member.status === STATUS.suspect) this.onEvent({ type: 'suspect', member });
@@ -154,7 +153,10 @@ export class SimBridge implements Bridge {
     return this.#members.find(name);
   }
 
-  /** A call to this member itself takes time too. Otherwise a loop of such calls would stop virtual time. */
+  /**
+   * Runs `run` after a short virtual delay. Without the delay, a program that calls its own member in a loop would keep
+   * virtual time from advancing.
+   */
   nextPass(run: () => void): void {
     this.#environment.clock.after(LOCAL_CALL_MS, run);
   }
@@ -218,7 +220,7 @@ export class SimBridge implements Bridge {
       uptimeMs: Math.floor(this.#environment.clock.now()),
       ...statsOfEngine(this.#engine),
       transport: { ...this.#node.traffic },
-      // A simulated program takes its events at once.
+      // These are always 0, because a simulated program consumes its events at once.
       events: { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 },
     };
   }

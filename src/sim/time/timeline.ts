@@ -18,16 +18,16 @@ export interface Process {
 
 /** A CPU for which processes compete. */
 export interface Processor {
-  /** False when the step has to wait. It is then put on the timeline again when its process runs. */
+  /** True when the step may run now. Otherwise the CPU queues it, and reschedules it when its process gets a turn. */
   admits(step: Step): boolean;
   /** Charges the running process for this much work, in µs of one core. */
   charge(us: number): void;
 }
 
-/** Something that happens to a node at a certain time, if the node has not restarted. */
+/** An action that is scheduled for a node. It is dropped if the node's process ends before it is due. */
 export interface Step {
   readonly node: Process;
-  /** The process of the node to which the step belongs. A crash ends it. */
+  /** The node's start counter when the step was scheduled. If `node.life` differs, the node has restarted since. */
   readonly life: number;
   run(): void;
   /** Called instead of running the step, when its process has ended. */
@@ -52,12 +52,12 @@ export class Timeline {
     this.#heap.push(this.nowMs + inMs, step);
   }
 
-  /** Like in(), for a function that belongs to a node. */
+  /** Calls `run` after `inMs`, unless the node's current process has ended by then. */
   at(inMs: number, node: Process, run: () => void): void {
     this.in(inMs, { node, life: node.life, run });
   }
 
-  /** Like at(), after this many ms of the node's clock. The returned function cancels it. */
+  /** Calls `run` after `ms` on the node's own clock, which may run fast or slow. Returns a function that cancels it. */
   timer(ms: number, node: Process & { readonly msPerTick: number }, run: () => void): () => void {
     let isWanted = true;
     this.at(ms * node.msPerTick, node, () => {

@@ -8,13 +8,13 @@ import { describeFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
-/** Maximum number of hosts at once, and a quorum above half of them. */
+/** At most HOSTS_MAX hosts run at the same time. QUORUM is a majority of that number. */
 const HOSTS_MAX = 5;
 const QUORUM = 3;
 const EPISODES = 2;
 /**
- * The shortest cut, ms. Simulated streams never retransmit, so a shorter cut would lose calls that real TCP would still
- * deliver after the cut.
+ * The minimum duration of a network cut, ms. Real TCP would survive a shorter cut by retransmitting. Simulated streams
+ * never retransmit, so they would lose calls that a real cluster would not.
  */
 const CUT_MIN_MS = 1000;
 const DISTURBANCES = ['cut', 'pause', 'block', 'databaseCut', 'powerLoss', 'lock'] as const;

@@ -10,8 +10,8 @@ const SEEDS = 3;
 const PARTITION_MS = 30_000;
 const HEAL_MS = 60_000;
 /**
- * The quiet time around each fault, ms. It lets delayed suspect and dead messages arrive. It also lets flap damping
- * wear off, which lengthens suspicions after many members have returned (protocol §24.3).
+ * The quiet time around each fault, ms. It lets delayed suspect and dead messages arrive, and lets flap damping expire.
+ * Flap damping makes suspicions last longer after many members have returned (protocol §24.3).
  */
 const CALM_MS = 11_000;
 
@@ -22,7 +22,7 @@ const CALM_MS = 11_000;
 const PARTITIONS = {
   /** Of three racks, two do not reach each other. */
   racks: (from, to) => (from % 3) + (to % 3) === 3,
-  /** The same in one direction. */
+  /** Of three racks, rack 1 cannot send to rack 2, but the reverse direction works. */
   'racks-one-way': (from, to) => from % 3 === 1 && to % 3 === 2,
   /** One member reaches only two others. */
   few: (from, to, last) => Math.max(from, to) === last && Math.min(from, to) > 1,

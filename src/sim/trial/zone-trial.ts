@@ -9,7 +9,7 @@ import type { Simulation } from '../simulation.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
-/** The length of the safety phase, in which the faults happen, and the interval at which a fault may begin, ms. */
+/** Faults are injected during the first phase of a trial, which lasts SAFETY_MS. One may begin every STEP_MS. */
 const SAFETY_MS = 60_000;
 const STEP_MS = 500;
 /** Time limit until all members of the healed cluster agree, ms. */
@@ -17,13 +17,13 @@ const HEAL_BOUND_MS = 180_000;
 const REST_MS = 30_000;
 const SIZE_MAX = 7;
 
-/** Parameters from the seed, besides the moments of the faults. */
+/** The parameters of a trial, drawn from its seed. The times of the faults are drawn separately. */
 interface ZoneParameters {
   /** The number of members in each zone. `withoutZone` further members have no zone. */
   readonly sizes: readonly number[];
   readonly withoutZone: number;
   readonly profile: 'fast' | 'lan';
-  /** The one-way delay between two zones, ms, and the share of packets that is lost there. */
+  /** The one-way latency between two zones, ms, and the fraction of packets between zones that are lost. */
   readonly lineMs: number;
   readonly loss: number;
   /** True when only the links between the zones fail. Then nobody may be suspected. */
@@ -39,7 +39,8 @@ function draw(prng: Prng): ZoneParameters {
     sizes: Array.from({ length: 2 + prng.below(3) }, () => 1 + prng.below(SIZE_MAX)),
     withoutZone,
     profile: pick(['fast', 'fast', 'lan']),
-    // Members without a zone probe everybody, and the profile `fast` is not made for high-latency links.
+    // Leave out the highest latency if some members have no zone. They probe members in all zones, and the `fast`
+    // profile is not made for slow links.
     lineMs: pick(withoutZone > 0 ? [5, 40] : [5, 40, 150]),
     loss: pick([0, 0.02, 0.5]),
     isCalm,
@@ -74,7 +75,7 @@ export function runZoneTrial(seed: number, options: TrialOptions = {}): TrialRep
 
 class ZoneTrial implements Playable {
   healMs = 0;
-  /** The drawn parameters and the faults, for people. */
+  /** A human-readable log of the trial's parameters and faults. */
   readonly story: string[] = [];
   readonly #simulation: Simulation;
   readonly #parameters: ZoneParameters;

@@ -15,19 +15,19 @@ import {
 import { GAPS_MAX } from './writer-log.ts';
 
 const FLAG = {
-  /** The sums are equal, and the exchange is over. */
+  /** The checksums of both stores are equal, so the exchange is over. */
   equal: 1,
   /** The writers' versions have been compared already. The remaining differences need the full comparison. */
   afterVersions: 2,
   /** The two stores have different hash keys, so they can only compare versions. */
   foreign: 4,
-  /** The sender has more gaps than a digest can contain. */
+  /** The sender has missed so many separate writes that a digest of versions cannot list all the gaps. */
   gappy: 8,
 } as const;
 const FLAGS_ALL = 15;
 /**
- * When more records than this differ per writer, on average, comparing the versions of all writers is cheaper than the
- * full comparison.
+ * A threshold for the number of differing records per writer. Above it, comparing the writers' versions is cheaper than
+ * comparing all records.
  */
 const MANY_PER_WRITER = 1 / 16;
 
@@ -81,7 +81,7 @@ export class ChecksumFirstConversation implements Conversation {
   readonly #own: ConversationStats = newStats();
   readonly #stages = new Map<number, Conversation>();
   #current: Conversation | undefined;
-  /** True when we have sent sums that are not answered yet. */
+  /** True while we wait for the answer to the checksums that we have sent. */
   #isWaiting = false;
   #isOver = false;
   #hasBegun = false;
@@ -131,9 +131,9 @@ export class ChecksumFirstConversation implements Conversation {
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
     if (isVersions) {
       const { needsFull, stats } = this.#stage(versions);
-      // Resume the full comparison that we set aside (`#kept`) if the stage of versions was incomplete, or if it
-      // transferred no record. In the second case, the stores must differ in writes that both have already seen, and
-      // versions cannot show that.
+      // The comparison of versions has ended. Resume the postponed full comparison (`#kept`) if it was incomplete or
+      // transferred no record. If it transferred none, the stores differ in writes that both have already seen, which
+      // only the full comparison can find.
       if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
         return this.#resume(nowMs, this.#kept as Uint8Array);
     }
@@ -186,8 +186,8 @@ export class ChecksumFirstConversation implements Conversation {
     if (this.#kept) return this.#resume(nowMs, this.#kept);
     const isFew = Math.max(log.writers, theirs.versions.count) <= writersMax;
     const isGapped = (theirs.flags & FLAG.gappy) !== 0 || log.isGappy;
-    // Also choose the full comparison when either store is empty. If that transfer is interrupted, the next full
-    // comparison continues where it stopped, even if records were replaced in between.
+    // The full comparison is also the better choice when either store is empty. If the transfer is interrupted, the
+    // next full comparison continues where it stopped, even if records were replaced in between.
     const isEmpty = theirs.records.count === 0 || this.#store.index.size === 0;
     const stage = !isAfter && !isCovered && isFew && !isGapped && !isEmpty ? versions : full;
     return { reply: this.#stage(stage).begin(nowMs), isDone: false, refused: undefined };

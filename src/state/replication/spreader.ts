@@ -14,28 +14,31 @@ const PACKETS_MAX = 16;
  * slice leaders, each of which forwards them to its group of members (protocol/fast/slice-leaders.ts).
  */
 const DIRECT_MAX = 32;
-/** A list with the pseudo receiver '', which stands for our own engine. The engine forwards to the slice leaders. */
+/**
+ * The receiver list for a large cluster. The name '' addresses our own engine, which relays the records to all members
+ * through the slice leaders (protocol/fast/slice-leaders.ts).
+ */
 const SLICES = [''];
 /** A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. */
 const RETRANSMIT_MULT = 4;
-/** In a small cluster, a record is gossiped at least once per other member. This constant caps that minimum. */
+/** A record is gossiped at least min(number of other members, SEND_TO_ALL_MAX) times. */
 const SEND_TO_ALL_MAX = 8;
 /**
- * When more than BURST_RECORDS records are queued, we forward each record of another member only BURST_TIMES times.
- * Such a record then misses about e^-3, or 5 %, of the members. An exchange repairs that within 1.5 s, and for so many
- * records it is cheaper than further gossip.
+ * During a burst, when more than BURST_RECORDS records are queued, we gossip other members' records only BURST_TIMES
+ * times each. A record then misses about 5 % (e^-3) of the members. Anti-entropy repairs that within 1.5 s, and for so
+ * many records it is cheaper than further gossip.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /** How many times a new record is sent to each other zone, to a different member each time. */
 const REMOTE_COPIES = 2;
-/** The time that these copies need to spread, ms. */
+/** How long a new record gets to spread in the other zones before we compare the map with them, ms. */
 const REMOTE_MS = 600;
 
 export interface SpreaderOptions {
-  /** Pause between exchanges, ms; 0 = this node opens none. */
+  /** The pause between anti-entropy exchanges, ms. With 0, this node starts none. */
   readonly intervalMs: number;
-  /** Interval of rumors, ms, and number of members per tick. */
+  /** The time between gossip rounds, ms, and the number of members that each round sends to. */
   readonly gossipMs: number;
   readonly fanout: number;
   readonly packetBytes: number;
@@ -49,11 +52,11 @@ export interface Arrival {
 }
 
 interface SpreaderPort {
-  /** `kind` is BODY.rumors, BODY.relayed or RECORDS. Must copy the packet. */
+  /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.relayed or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Called when too many records were waiting, so that some were left to anti-entropy. */
   overflowed(): void;
-  /** Begins an exchange. */
+  /** Starts an anti-entropy exchange with `peer`. */
   compare(nowMs: number, peer: string): void;
 }
 
@@ -112,7 +115,7 @@ export class Spreader {
     return this.#once.dropped + this.#gossip.dropped;
   }
 
-  /** True when records are sent once, and repaired by exchanges. */
+  /** True when a record is sent to each member only once instead of gossiped, because anti-entropy repairs losses. */
   get isRepaired(): boolean {
     return this.#peers.areRepaired && this.#options.fanout > 0 && this.#options.intervalMs > 0;
   }
@@ -134,8 +137,9 @@ export class Spreader {
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // Nobody else in our zone has the record, so normally we send it once to each member. A large record is gossiped
-      // instead: each receiver has to request it, and we alone could not serve all these requests.
+      // No other member of our zone has the record, so normally we send it once to each of them. A large record is
+      // gossiped instead. It is only announced by name and each receiver has to fetch it, so sending it to all would
+      // make every member fetch it from us.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else this.#addOnce(slot);
     } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
@@ -147,7 +151,10 @@ export class Spreader {
     }
   }
 
-  /** Notes that the record in this slot has arrived through the slice leaders, so all members have it. */
+  /**
+   * Cancels our own sending of the record in this slot. Call it when the record has been relayed to all members already
+   * (through the slice leaders, see protocol/fast/slice-leaders.ts).
+   */
   noteSent(slot: number): void {
     if (!this.isRepaired) return;
     this.#gossip.delete(slot);
@@ -161,7 +168,7 @@ export class Spreader {
     for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
     for (const zone of remoteZones.keys()) {
       if (this.#remoteZones.has(zone)) continue;
-      // This zone had no member with the map when our own records were written, so send them now.
+      // This zone is new to us, so it has missed the records that we wrote earlier. Queue all of them for it.
       const rumors = new RecordRumors(this.#store);
       for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);

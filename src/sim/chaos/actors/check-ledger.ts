@@ -2,7 +2,7 @@ import { type ActorEntry, OPENING_CENTS } from './ledger.ts';
 
 type Entry<Type> = ActorEntry & { readonly type: Type };
 
-/** What is known of the present episode. */
+/** The current episode of faults, and which stages of the recovery from it the ledger has recorded so far. */
 interface Phase {
   readonly faults: Entry<'faults'> | undefined;
   readonly over: boolean;
@@ -10,7 +10,7 @@ interface Phase {
   readonly healed: boolean;
 }
 
-/** Follows the calls and the money of a run, and throws at the first violation. */
+/** Replays the ledger of a chaos run, checking its calls and account balances. Throws at the first violation. */
 export function checkActorLedger(ledger: readonly ActorEntry[]): void {
   let phase: Phase = { faults: undefined, over: true, settled: true, healed: true };
   const beginnings = new Map<string, Phase>();
