@@ -14,7 +14,8 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
 
   explicit Digest(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
-  /// (table: MemberTable, rowsMax: u32) -> number of items, or -1.
+  /// Binds Digest.hashTable() of src/kernels/contract.ts, which hashes the rows of a member table.
+  /// (table: MemberTable, rowsMax: u32) -> number of items, or -1 when the table has too many rows.
   Napi::Value hash_table(const Napi::CallbackInfo& info) {
     MemberTable* table = handle_arg<MemberTable>(info, 0, "table");
     if (table == nullptr) return {};
@@ -24,6 +25,7 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
     return number(info, kernel_.hash_table(*table->kernel(), rows_max));
   }
 
+  /// Binds Digest.rangeSums(), which sums the row hashes in each of 2^bits ranges.
   /// (bits: u32) -> 2^bits.
   Napi::Value range_sums(const Napi::CallbackInfo& info) {
     Args args(info);
@@ -35,7 +37,8 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
     return number(info, kernel_.range_sums(bits));
   }
 
-  /// (cells: u32, out: Uint8Array, at: u32) -> end offset, or -(length that `out` must have).
+  /// Binds Digest.sketch(), which writes an invertible Bloom lookup table of the row hashes into `out`.
+  /// (cells: u32, out: Uint8Array, at: u32) -> end offset, or -(required length) when `out` is too small.
   Napi::Value sketch(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t cells = cell_count(args);
@@ -48,7 +51,8 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
     return number(info, static_cast<double>(end));
   }
 
-  /// (cells: u32, source: Uint8Array, at: u32) -> number of names, or -1.
+  /// Binds Digest.peel(), which compares another node's sketch with ours and lists the name hashes that differ.
+  /// (cells: u32, source: Uint8Array, at: u32) -> number of name hashes, or -1 when the sketch cannot be decoded.
   Napi::Value peel(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t cells = cell_count(args);
@@ -59,7 +63,8 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
     return number(info, kernel_.peel(cells, source.data() + at));
   }
 
-  /// (count: u32) -> number of slots.
+  /// Binds Digest.match(), which finds the table rows for the first `count` listed name hashes.
+  /// (count: u32) -> number of slots found.
   Napi::Value match(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t count = args.u32(0, "count");

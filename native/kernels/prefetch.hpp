@@ -7,7 +7,7 @@ namespace hearsay::kernels {
 inline void fetch(const void* at) {
 #ifdef __GNUC__
   __builtin_prefetch(at);
-  // Without this, GCC removes a loop that does nothing else.
+  // Without this empty statement, GCC optimizes away a loop that only prefetches.
   asm volatile("");
 #else
   static_cast<void>(at);

@@ -140,6 +140,9 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
 export interface ActorCallOptions {
   /** How long each call looks for the owner and waits for its result, ms; 0 = no limit. Default 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Stops waiting: with ERR_ABORTED if the call did not run, and otherwise with ERR_OUTCOME_UNKNOWN. */
+  /**
+   * Aborts the wait for a call. The call rejects with ERR_ABORTED if it did not run, and otherwise with
+   * ERR_OUTCOME_UNKNOWN.
+   */
   readonly signal?: AbortSignal | undefined;
 }

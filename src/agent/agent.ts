@@ -107,7 +107,7 @@ export class Agent implements AgentContext {
       this.#end = resolve;
       cluster.on('error', reject);
     });
-    // The caller that runs the agent handles this rejection.
+    // Prevent an unhandled rejection. The code that runs the agent awaits `ended` and handles the error there.
     this.ended.catch(() => undefined);
   }
 
@@ -227,7 +227,7 @@ export class Agent implements AgentContext {
     else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent keeps trying`);
     else {
       log.info({}, `alone: start another member with \`hearsay agent --join ${address.replace(/:7946$/, '')}\``);
-      // Without --bind, the agent uses another port than 7946 only if 7946 was taken. So another process must have it.
+      // Without --bind, the agent tries port 7946 first. If it ended up on another port, another process holds 7946.
       if (!address.endsWith(':7946') && this.#settings.values.bind === undefined)
         log.info({}, 'port 7946 belongs to another process: to join that one, `hearsay agent --join 127.0.0.1`');
     }
@@ -239,7 +239,7 @@ export class Agent implements AgentContext {
       this.log.info({ changed: changed.join(', ') || 'nothing' }, 'settings reloaded');
       return changed;
     } catch (error) {
-      // The log is the only feedback for the sender of a SIGHUP.
+      // Log the error as well as throwing it, because whoever reloads with SIGHUP sees only the log.
       this.log.error({}, `the settings stay as they are. ${(error as Error).message}`);
       throw error;
     }
@@ -278,7 +278,7 @@ export class Agent implements AgentContext {
     const timeoutMs = Math.max(1, leaveTimeout - LINGER_MS - CLOSE_MS);
     await this.cluster.leave({ timeoutMs, lingerMs: LINGER_MS });
     await this.#server?.close(CLOSE_MS);
-    // uWebSockets.js leaves the file behind.
+    // Remove the unix socket's file, because uWebSockets.js does not delete it on close.
     if (this.#socket) await removeStale(this.#socket);
     await this.#operations.close(Math.max(CLOSE_MS, endsAt - Date.now()));
     this.#end();
@@ -286,7 +286,8 @@ export class Agent implements AgentContext {
 }
 
 /**
- * True when the agent binds to port 0. It then has a new address at each start, so it does not resume an earlier run.
+ * True when the agent binds to port 0. It then gets a new address at each start, so it does not save its members for
+ * rejoining after a restart.
  */
 function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;

@@ -19,7 +19,7 @@ export interface Failure {
   readonly why: string;
 }
 
-/** The body of a reply may be a view of a larger buffer. */
+/** The result of a request: the reply's body, which may be a view of a larger buffer, or a Failure. */
 export type Outcome = Uint8Array | Failure;
 
 /**
@@ -28,16 +28,16 @@ export type Outcome = Uint8Array | Failure;
  */
 export type Handler = (from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void) => void;
 
-/** A request or message of this member. */
+/** An outgoing request or one-way message. */
 export class Request {
   readonly service: Service;
   readonly body: Uint8Array;
-  /** The rest of the body. */
+  /** An optional second part of the body, which is sent directly after `body`. */
   readonly tail: Uint8Array | undefined;
   /** Its id on the link; 0 until it is sent. */
   id = 0;
   isOver = false;
-  /** Called when it is cancelled, to free its place. */
+  /** Called by cancel(), so that the queue or table that holds the request can drop it. */
   onCancel: ((request: Request) => void) | undefined;
   readonly #done: (outcome: Outcome) => void;
 

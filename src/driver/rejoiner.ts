@@ -10,9 +10,9 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
  */
 export const SOUGHT_AT_ONCE = 32;
 /**
- * The fraction of the rejoin interval that a round of pings takes at most, which is with REMEMBER_COUNT_MAX failed
- * members. The pause between rounds is random, but never shorter than this fraction (see rejoinPauseMs()). So a round
- * ends before the next one begins.
+ * The maximum fraction of the rejoin interval that a round of pings takes. Pings are paced so that REMEMBER_COUNT_MAX
+ * failed members need exactly this long. The random pause between rounds is never shorter (see rejoinPauseMs()), so
+ * rounds do not overlap.
  */
 const ROUND_SHARE = 0.75;
 /**
@@ -38,12 +38,12 @@ export class Rejoiner {
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
   /**
-   * When a failed member returns, others that failed around the same time may be back too. This field holds the
-   * earliest failure time among the members that have returned since the last quick round; Infinity if none has. The
-   * next quick round pings the members that failed shortly before that time or later.
+   * The earliest failure time among the members that have returned since the last quick round (see QUICK_MS); Infinity
+   * if none has. Other members that failed around that time or later may be back too, so the next quick round pings
+   * them.
    *
-   * Having to refute an accusation suggests that we were cut off ourselves. So it counts as the return of a member that
-   * failed just now.
+   * If we had to refute an accusation, we were probably cut off ourselves. The current time then counts as such a
+   * failure time.
    */
   #absentSinceMs = Number.POSITIVE_INFINITY;
   /**

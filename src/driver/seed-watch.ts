@@ -9,8 +9,8 @@ import type { RejoinPort } from './rejoin-port.ts';
 export const SEED_WATCH_MS = 1000;
 const RETRY_FIRST_MS = 250;
 /**
- * This number limits a quick round (see SeedWatch) in two ways. Only about this many members of the cluster take part
- * in it, and each of them asks at most this many addresses per seed.
+ * About this many members of the cluster take part in a quick round (see SeedWatch). It is also the maximum number of
+ * addresses per seed that each of them contacts in that round.
  */
 export const SEED_WATCHERS = 3;
 /**
@@ -18,13 +18,13 @@ export const SEED_WATCHERS = 3;
  * that a seed is contacted even if only a few members have it in their configuration.
  */
 export const SEED_ASKERS = 256;
-/** Maximum number of addresses that a round asks at the same time. It is also the total limit for a quick round. */
+/** Maximum number of concurrent joins in a round. For a quick round (see SeedWatch), it also limits their total. */
 export const JOINS_AT_A_TIME = 8;
 /**
- * An alias is an address that leads to a member that advertises another address, for example through a load balancer or
- * a second interface. An address counts as an alias when it has answered this many joins in a row, and still no live
- * member advertises it. One answer is not enough: it may come from a member that we list as dead and that has not
- * refuted its death yet.
+ * An address counts as an alias when it has answered this many joins in a row, although no live member advertises it.
+ * An alias reaches a member indirectly, for example through a load balancer or a second interface.
+ *
+ * One answer is not enough, because it may come from a member that we list as dead and that has not refuted that yet.
  */
 const ALIAS_ANSWERS = 3;
 const ALIASES_MAX = 1024;
@@ -35,7 +35,7 @@ const OTHERS_MS = 200;
 export interface ResolvedSeeds {
   /** The addresses, without our own: an exchange with ourselves would succeed but bring nothing. */
   readonly others: readonly Address[];
-  /** Other ports at which a seed without a port may listen. No problem is reported when nobody answers there. */
+  /** For a seed given without a port: its addresses at other likely ports. Failures at these are not reported. */
   readonly neighbours?: readonly Address[];
   /** The number of addresses, including our own. */
   readonly found: number;
@@ -97,7 +97,7 @@ export class SeedWatch {
   readonly #port: RejoinPort;
   readonly #seeds: Seeds;
   readonly #onFound: () => void;
-  /** Seeds whose names are being resolved. A silent name server must not delay the others. */
+  /** The seeds whose names are being resolved. New rounds skip them, so that a hanging lookup delays no other seed. */
   readonly #resolving = new Set<string>();
   /** Callbacks of running joins, by the engine's request id. */
   readonly #joins = new Map<number, (problem: string | undefined) => void>();
@@ -194,8 +194,8 @@ export class SeedWatch {
 
   #again(isThorough: boolean): void {
     if (this.#hasLoss) {
-      // A member has failed or left, and it may be the one behind an alias (see ALIAS_ANSWERS). So lower each alias's
-      // count of answers, which makes us ask it once more.
+      // A member has failed or left. It may be the member that we reached through an alias, an address that we normally
+      // skip (see ALIAS_ANSWERS). Lower all counts below that threshold, so that each alias is tried once more.
       for (const [address, count] of this.#answers) this.#answers.set(address, Math.min(count, ALIAS_ANSWERS - 1));
       this.#hasLoss = false;
     }
@@ -234,8 +234,8 @@ export class SeedWatch {
     round.found += found;
     round.others += others.length;
     round.problems.push(...problems.map((why) => ({ why })));
-    // A seed without a port may listen at the default port or at ours. `twins` are the addresses with our port. A seed
-    // counts as present if a live member is at either address.
+    // A seed without a port may listen at the default port (`others`) or at the port that we use (`twins`). It counts
+    // as present if a live member is at either address.
     const twins = neighbours.filter(({ port }) => port === engine.config.address.port);
     const twinsOf = ({ ip }: Address): Address[] => twins.filter((twin) => sameHost(twin.ip, ip));
     const absent = others.filter((address) => ![address, ...twinsOf(address)].some((one) => engine.isLiveAt(one)));
@@ -272,10 +272,10 @@ export class SeedWatch {
           round.onJoined();
           if (wasAlone && engine.aliveCount > 1) this.#onFound();
         } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
-        // `credit` is the number of joins that the round may still start. A thorough round always gets the credit for a
-        // finished join back, so it asks all its addresses. A quick round gets it back only for an optional address,
-        // which is an extra port at which a seed may listen. So the search of this machine's ports always completes.
-        // That is cheap, because closed ports refuse at once.
+        // Let the round start another join in place of this finished one. A thorough round always may, so it tries all
+        // its addresses. A quick round may only after an optional address (an extra port at which a seed may listen),
+        // so that the scan of this machine's ports always completes. That scan is cheap, because closed ports refuse at
+        // once.
         if (round.isThorough || isOptional) round.credit++;
         this.#ask(round);
         this.#close(round);

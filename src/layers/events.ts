@@ -36,7 +36,7 @@ export function decodeProgressEvent(event: Uint8Array): { readonly done: number;
   return input.f64() === PROGRESS_ID ? { done: input.f64(), size: input.f64() } : undefined;
 }
 
-/** An event of `zones`: reachable u8 | name of the zone */
+/** An event of the layer `zones`. It is encoded as a u8 (1 = reachable, 0 = unreachable), then the zone's name. */
 export interface ZoneEvent {
   readonly type: 'zoneUnreachable' | 'zoneReachable';
   readonly zone: string;

@@ -34,10 +34,9 @@ const SEEN_MAX = 2 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
- * A leaf that has lost its core member asks the next one for the broadcasts that it may have missed. The requested
- * period begins this many ms before the lost member's last answer, because that member may have received broadcasts
- * that it never forwarded. The period never begins earlier than DOUBT_MS before the leaf first attached, because
- * earlier broadcasts were not meant for this leaf.
+ * The safety margin for catching up on missed broadcasts, ms (see #awayMs). After losing its core member, a leaf asks
+ * the next one for all broadcasts since this long before the last heartbeat answer. The margin is needed because the
+ * lost member may have received broadcasts that it never forwarded.
  */
 const SLACK_MS = 10_000;
 /** After this time without a core member, the leaf looks for other leaves, ms. */
@@ -71,8 +70,8 @@ export interface LeafPort {
 }
 
 /**
- * Receives the outcome of a request. `data` is the answer, or the text of the error. It is undefined when no core
- * member has answered in time.
+ * Receives the outcome of a request. If `isDone` is true, `data` is the answer. Otherwise it is the error text, or
+ * undefined when the outcome is unknown, for example after a timeout.
  */
 export type LeafAnswerer = (isDone: boolean, data: Uint8Array | undefined) => void;
 
@@ -193,8 +192,8 @@ export class LeafEngine {
   }
 
   /**
-   * The sessions with the core members to which the leaf stays attached. A seed that only serves to find core members
-   * is not included.
+   * The session ids of the leaf's long-term links to core members. A temporary link to a seed (see CoreLink.isGuide) is
+   * not included.
    */
   get homes(): readonly number[] {
     return this.#hasPlaces ? this.#links.flatMap(({ isGuide, session }) => (isGuide ? [] : [session])) : [];
@@ -216,7 +215,7 @@ export class LeafEngine {
     return Math.max(this.#patientMs, this.#workMs);
   }
 
-  /** When there is something to do. */
+  /** The earliest deadline among the neighbours, the search for core members, the links, fetches and requests. */
   get #workMs(): number {
     let dueMs = Math.min(this.#neighbours.dueMs, this.#aloneMs ?? Number.POSITIVE_INFINITY);
     if (this.#wanted > 0) dueMs = Math.min(dueMs, this.#search.dueMs);
@@ -260,9 +259,10 @@ export class LeafEngine {
   }
 
   /**
-   * Sends a request to a core member, and retries it at another if that member is lost. If `core` is given (a session
-   * from `homes`), only that core member is asked. `done` is called once. Returns false when too many requests are in
-   * flight, or the session `core` has ended.
+   * Sends a request to a core member, and retries it at another one if the first is lost. To pin the request to one
+   * core member instead, pass a session id from `homes` as `core`.
+   *
+   * `done` is called once. Returns false when too many requests are in flight, or when the given session has ended.
    */
   request(
     nowMs: number,
@@ -304,7 +304,7 @@ export class LeafEngine {
     this.#seen.add(id);
     if (this.neighbours.length > 0) {
       const isSent = this.#neighbours.broadcast(nowMs, id, data);
-      // Deliveries to leaves are not counted.
+      // Report 0 delivered, 0 silent and 0 unconfirmed members, because deliveries to leaves are not counted.
       done(isSent, isSent ? words(0, 0, 0) : bytesOf(TOO_LARGE));
       return true;
     }
@@ -321,7 +321,10 @@ export class LeafEngine {
     this.#requests.clear();
   }
 
-  /** For how long broadcasts may have been missed. */
+  /**
+   * The length of the period, ending now, in which we may have missed broadcasts, ms. It reaches back to at most
+   * DOUBT_MS before the leaf first attached, because earlier broadcasts were not meant for this leaf.
+   */
   get #awayMs(): number {
     if (this.#startedMs === undefined) return 0;
     const heardMs = this.#heardMs ?? this.#startedMs;
@@ -346,7 +349,7 @@ export class LeafEngine {
 
   #handle(nowMs: number, from: Address, message: LeafMessage): boolean {
     const { kind, number } = message;
-    // Another leaf mistakes us for a core member.
+    // A hello comes from another leaf that mistakes us for a core member. Reply with the addresses of our core members.
     if (kind === LEAF_MESSAGE.hello) return this.#neighbours.notify(nowMs, from, this.cores);
     if (kind === LEAF_MESSAGE.proof) return this.#onProof(nowMs, from, message);
     if (kind === LEAF_MESSAGE.welcome) return this.#attach(nowMs, from, message);
@@ -368,9 +371,8 @@ export class LeafEngine {
   }
 
   #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {
-    // A guide is a core member that we use only until we have found our preferred ones. If the sender has a guide's
-    // boot id, it is the same process, possibly at another address. If the sender's address is a preferred one, that
-    // guide is a preferred member after all, so keep its link as a regular one.
+    // The sender may be a core member to which we already have a temporary link (CoreLink.isGuide), possibly at another
+    // address. Its boot id identifies it. If `from` is one of our preferred addresses, make that link permanent.
     const guide = this.#links.find(({ core, isGuide }) => isGuide && core === message.word(0));
     if (guide && this.#search.prefers(from, LINKS)) guide.isGuide = false;
     const attached = this.#links.map(({ core }) => core);
@@ -400,7 +402,8 @@ export class LeafEngine {
   }
 
   /**
-   * Detaches from a seed that only served to find core members, once it has answered all calls that cannot be retried.
+   * Closes the temporary links to seeds (see CoreLink.isGuide) once we are attached to all preferred core members. A
+   * link stays open while it has a pending request that cannot be retried elsewhere.
    */
   #releaseGuides(nowMs: number): void {
     if (this.#wanted > 0) return;
@@ -428,9 +431,8 @@ export class LeafEngine {
       // The member at this link may already have run the request, so mark the retry as a repeat. If a repeated send()
       // fails, #take() reports an unknown outcome, because the first attempt may have delivered the message.
       //
-      // The mark is not needed when we release a guide, which is a seed that we used only to find our preferred core
-      // members. We release it once we have found them all (`#wanted` is 0). The guide has not failed, so the first
-      // attempt had the same outcome as the retry will have.
+      // Skip the mark when we are merely closing a temporary link to a seed (`isGuide`, and no more links are wanted).
+      // That member has not failed, so the retry will have the same outcome as the first attempt.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(requestId);
@@ -439,7 +441,7 @@ export class LeafEngine {
     this.#settle(nowMs);
   }
 
-  /** Chooses the one core member that sends us the broadcasts and gets our requests. */
+  /** Ensures that one link is eager, meaning that it sends us all broadcasts. Then sends the unassigned requests. */
   #settle(nowMs: number): void {
     const [first] = this.#links;
     if (first && !this.#links.some(({ isEager }) => isEager)) first.makeEager(nowMs);
@@ -474,7 +476,7 @@ export class LeafEngine {
     } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }
 
-  /** Without core members, leaves connect to each other. */
+  /** Connects to other leaves after ALONE_MS without a core member, and runs the timers of those connections. */
   #tickAlone(nowMs: number): void {
     if (this.#links.length === 0 && !this.#neighbours.isActive) {
       this.#aloneMs ??= nowMs + ALONE_MS;
@@ -505,13 +507,16 @@ export class LeafEngine {
     this.#search.places = places;
     if (this.#hasPlaces) return;
     this.#hasPlaces = true;
-    // If this member is not one of our preferred core members, make it a guide: we detach from it once we have attached
-    // to the preferred ones. Otherwise all leaves would stay with the few seeds.
+    // If this member is not one of our preferred core members, mark the link as temporary (`isGuide`). It is closed
+    // once we are attached to the preferred ones. Otherwise all leaves would stay attached to the few seeds.
     link.isGuide = !this.#search.prefers(link.address, LINKS);
     this.#search.begin(nowMs);
   }
 
-  /** Handles the ids of a core member's latest broadcasts. Those that we lack may be lost or still in flight. */
+  /**
+   * Queues the broadcast ids that a core member has announced. After DOUBT_MS, #fetch() requests those that are still
+   * missing. The delay is needed because they may just be in flight.
+   */
   #doubt(nowMs: number, link: CoreLink, ids: Uint8Array): void {
     if (ids.length > 0) this.#doubts.push({ link, ids: ids.slice(), dueMs: nowMs + DOUBT_MS });
   }

@@ -45,15 +45,15 @@ export class CoreLink {
   /** True for the one core member that sends us all broadcasts. */
   isEager = false;
   /**
-   * True for a guide: a core member that we reached as a seed, but that is not one of our two preferred core members,
-   * which are derived from the leaf's name. We stay attached to a guide only until we have found those two.
+   * True for a temporary link (a "guide"): a link to a seed that is not one of our two preferred core members. The
+   * leaf's name determines which two it prefers. The link is closed once we are attached to both.
    */
   isGuide = false;
   /** The position, in the core member's log, of the last broadcast whose id we know. */
   #position: number;
   #heartbeats = 0;
   #unanswered = 0;
-  /** The number of heartbeats that were still unanswered when makeEager() was called, and so lack the eager flag. */
+  /** The number of unanswered heartbeats that were sent before makeEager(), and so lack HEARTBEAT.eager. */
   #outdated = 0;
   #heartbeatMs: number;
   /** When the oldest unanswered heartbeat was sent. */
@@ -86,7 +86,7 @@ export class CoreLink {
     this.#heartbeatMs = nowMs;
   }
 
-  /** Returns false when the core member does not answer any more. */
+  /** Sends the heartbeat and the retransmissions that are due. Returns false when the core member stopped answering. */
   tick(nowMs: number): boolean {
     if (this.channel.dueMs <= nowMs) this.channel.tick(nowMs);
     if (nowMs < this.#heartbeatMs) return true;
@@ -113,9 +113,9 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // makeEager() asks for all broadcasts by setting a flag in our heartbeats. While `#outdated` > 0, this pulse may
-    // answer an earlier heartbeat without that flag, and the heartbeat with the flag may have been lost. So send
-    // another heartbeat at once. Otherwise we might get no broadcasts until the next regular one.
+    // If `#outdated` > 0, this may be the answer to a heartbeat that was sent before makeEager(). We then cannot tell
+    // whether the core member has received HEARTBEAT.eager, so send another heartbeat at once. Otherwise we might get
+    // no broadcasts until the next regular heartbeat.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

@@ -1,6 +1,6 @@
 import type { LoadTestReport } from './report.ts';
 
-/** How the nodes of a run on sockets differ from a Cluster. docs/internals/loadtest.md gives the reasons. */
+/** Lists how the nodes of a load test on real sockets differ from a real Cluster. See docs/internals/loadtest.md. */
 export function differencesOf(
   run: Pick<LoadTestReport, 'packets' | 'start'>,
   wasRehearsed: boolean,

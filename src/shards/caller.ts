@@ -22,7 +22,7 @@ const PAUSE_MAX_MS = 100;
 const TARGET_TRY = 6;
 
 export interface CallSettings {
-  /** 0 is no timeout. */
+  /** The call's timeout, ms; 0 = none. */
   readonly timeoutMs: number;
   /** The call's headers, encoded as JSON. */
   readonly headers: Uint8Array | undefined;

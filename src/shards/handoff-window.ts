@@ -7,7 +7,7 @@ const HANDOFFS_FIRST = 8;
 export const HANDOFFS_MAX = 64;
 /** The window of concurrent handoffs stops growing when their states have this total size, bytes. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
-/** A handoff counts as congested when it takes this long, ms, and also this much longer than the fastest one. */
+/** A handoff is congested when it takes longer than both CONGESTED_MS and CONGESTED_FACTOR times the fastest one. */
 const CONGESTED_MS = 2500;
 const CONGESTED_FACTOR = 1.5;
 
@@ -24,7 +24,10 @@ export class HandoffWindow {
     this.size = Math.min(HANDOFFS_MAX, this.size + 1);
   }
 
-  /** `tookMs` is the time from `lose` to the acceptance. */
+  /**
+   * Adjusts the window after a successful handoff. `tookMs` is the time from the start of closing the shard (the `lose`
+   * callback) until the new host accepted it.
+   */
   onAccepted(tookMs: number, stateBytes: number): void {
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     const isCongested = tookMs > Math.max(CONGESTED_MS, CONGESTED_FACTOR * this.#fastestMs);

@@ -1,4 +1,4 @@
-/** One run of `answer`. */
+/** The async context of one invocation of a shard's `answer` callback. */
 export interface AnswerScope {
   /**
    * The priority of the calls that this `answer` makes (see Nesting). It is reset to undefined when `answer` ends,

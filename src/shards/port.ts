@@ -38,7 +38,10 @@ export interface ShardsPort {
   readonly interceptors: Interceptors;
   renewLeases(request: LeaseRequest): void;
   member(name: string): LivingMember | undefined;
-  /** Why a member is not living. 'ended': it has left, or was seen to crash. */
+  /**
+   * Why member() returns undefined for this name. 'ended': the member has left or was seen to crash. 'zoneLost': its
+   * zone is unreachable. 'silent': any other reason.
+   */
   absence(name: string): 'ended' | 'silent' | 'zoneLost';
   warn(code: WarningCode, fields: object, message: string): void;
 }

@@ -10,9 +10,9 @@ export function isSameStorage(a: number | undefined, b: number | undefined): boo
 }
 
 /**
- * Returns the storage that all hosts must have: that of the oldest host that announces one. That host may announce
- * plain STORAGE.store, because it does not know yet which store it uses. The result is then the value of the oldest
- * host that has identified its store, if there is one.
+ * Returns the storage value that all hosts must match: that of the oldest host that announces one. If that value is the
+ * generic STORAGE.store ("some store, not identified yet"), the oldest host that has identified its store decides
+ * instead, if there is one.
  */
 export function agreedStorage(oldestFirst: readonly { readonly storage?: number }[]): number | undefined {
   const named = oldestFirst.flatMap(({ storage }) => storage || []);

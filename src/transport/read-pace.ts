@@ -14,7 +14,7 @@ export const READ_MS = 5;
  */
 export class ReadPace {
   readonly #waiting: Readable[] = [];
-  /** The stream that was just taken from the queue. */
+  /** The stream that is being resumed from `#waiting` right now. Its next chunk bypasses the queue. */
   #called: Readable | undefined;
   #spentMs = 0;
   #isPlanned = false;

@@ -71,7 +71,8 @@ export function lzwCompress(source: Uint8Array, out: Uint8Array): number {
     last++;
     if (last === 1 << width) width++;
     if (last === CODE_MAX) {
-      // At most 7 bits are waiting and 12 are added, so the word never overflows.
+      // The dictionary is full, so emit a clear code. `bits` cannot overflow: it holds at most 7 bits, and 12 are
+      // added.
       bits |= CLEAR << held;
       held += width;
       while (held >= 8) {

@@ -51,7 +51,7 @@ export interface CheckDefinition {
   readonly timeoutMs: number;
   /** The initial status, which applies until there is a first result. */
   readonly status: CheckStatus;
-  /** This many consecutive results change the status. With 0 or 1, the first result does. */
+  /** The number of consecutive results needed to change to each status. 0 acts like 1. */
   readonly successBeforePassing: number;
   readonly failuresBeforeWarning: number;
   readonly failuresBeforeCritical: number;
@@ -67,7 +67,7 @@ export interface ServiceDefinition {
   readonly name: string;
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** '' is the address of the agent's member. */
+  /** The service's address; '' means the address of this agent. */
   readonly address: string;
   readonly port: number;
   readonly weight: number;
@@ -219,7 +219,7 @@ function wayOf(fields: Fields, { isFile, warn }: Author): CheckWay | undefined {
   return undefined;
 }
 
-/** `db:5432`, or `:5432` for this machine. */
+/** True for an address with a port, such as `db:5432`, or `:5432` for this machine. */
 function hasPort(address: string): boolean {
   const { host, port } = parseAddressParts(address) ?? {};
   return host !== undefined && port !== undefined;

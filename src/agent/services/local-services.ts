@@ -86,7 +86,7 @@ export class LocalServices {
     this.follow(() => file.changed());
   }
 
-  /** Resolves when all changes so far are on disk, if there is a file. False when that has failed. */
+  /** Waits until all changes so far are on disk. Resolves with false if saving failed, and with true without a file. */
   async save(): Promise<boolean> {
     return (await this.#file?.save()) ?? true;
   }
@@ -95,7 +95,7 @@ export class LocalServices {
     return [...this.#services.values()];
   }
 
-  /** undefined: there is no service with this id here. */
+  /** Returns the local service with this id, or undefined when there is none. */
   service(id: string): LocalService | undefined {
     return this.#services.get(id);
   }
@@ -118,7 +118,7 @@ export class LocalServices {
     return this.#inTurn(() => this.#register(definition, origin, keepsChecks));
   }
 
-  /** False when there is no such service. */
+  /** Removes a service. Resolves with false when there is no such service. */
   deregister(id: string): Promise<boolean> {
     return this.#inTurn(() => this.#deregister(id));
   }

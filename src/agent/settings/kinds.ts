@@ -22,11 +22,11 @@ export interface Place {
 
 /** The type of a setting's value. The same `read` parses the text of a flag or variable and the value of a file. */
 export interface Kind<T> {
-  /** For errors and documents: `a time such as "30s"`. */
+  /** Describes the valid values, for error messages and documentation. Example: `a time such as "30s"`. */
   readonly expected: string;
   /** The allowed values, if there is a fixed set of them. */
   readonly choices?: readonly T[];
-  /** Throws a Refusal. */
+  /** Parses and validates a value. Throws a Refusal when it is invalid. */
   read(value: unknown, place: Place): T;
   /** Formats the value as people write it, where its JSON would be less readable. */
   toText?(value: T): string;
@@ -36,7 +36,7 @@ export interface Kind<T> {
 
 /** Why a value is invalid for its kind. `message` never contains the value, which may be a secret. */
 export class Refusal extends Error {
-  /** The message with the value that is at fault. */
+  /** Like `message`, but including the invalid value. */
   readonly detailed: string;
 
   constructor(message: string, ...value: [] | [unknown]) {
@@ -45,7 +45,7 @@ export class Refusal extends Error {
   }
 }
 
-/** A kind whose parser returns undefined for what it cannot read. */
+/** Builds a Kind from a parser that returns undefined for an invalid value. */
 function simple<T>(expected: string, parse: (value: unknown, place: Place) => T | undefined): Kind<T> {
   return {
     expected,
@@ -64,7 +64,7 @@ export function text(expected = 'a text', pattern = /./s): Kind<string> {
   });
 }
 
-/** A kind of text that `parse` validates by throwing. */
+/** Builds a Kind for strings. A string is valid unless `parse` throws; the result of `parse` is ignored. */
 export function parsed(expected: string, parse: (text: string) => unknown): Kind<string> {
   return simple(expected, (given) => {
     if (typeof given !== 'string') return undefined;
@@ -88,7 +88,7 @@ export function choice<const T extends string>(
   return { ...simple(expected, parse), choices };
 }
 
-/** true or false. As a flag it has no value. */
+/** A boolean setting. On the command line, its flag needs no value. */
 export const SWITCH: Kind<boolean> = simple('true or false', parseBoolean);
 
 /** The longest allowed duration, which is the limit of setTimeout(). */
@@ -171,7 +171,7 @@ export const KEY: Kind<string> = {
 
 type Values = Readonly<Record<string, number | boolean>>;
 
-/** A kind for an object of numbers, which only a file can give. The library converts and checks the numbers. */
+/** A Kind for an object of numbers, which can be set only in a file. The Cluster converts and checks the numbers. */
 export const VALUES: Kind<Values> = {
   ...simple('an object of numbers', (given) => (isRecord(given) ? (given as Values) : undefined)),
   merge: (first, second) => ({ ...first, ...second }),

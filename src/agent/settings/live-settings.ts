@@ -21,7 +21,7 @@ export class LiveSettings {
     return this.#read.values;
   }
 
-  /** With their origins, without secrets. */
+  /** The settings for display: each value with its origin, and with secrets redacted. */
   get shown(): AgentContext['settings'] {
     return shownSettings(this.#read);
   }

@@ -106,7 +106,7 @@ export class PacedBridge implements Bridge {
     if (name === 'send') return this.#send(...(args as RuntimeCommands['send']['args'])) as Answer;
     if (name === 'broadcast') return this.#broadcast(...(args as RuntimeCommands['broadcast']['args'])) as Answer;
     if (name === 'leave' && !this.#isDrained) return this.#leave(args[0] as number) as Answer;
-    // The engine sends what it still can, and rejects the rest.
+    // Before a stop, pass all queued calls to the engine. It sends those that it still can, and rejects the rest.
     if (name === 'stop') for (const lane of this.#lanes.values()) while (lane.waiting.size > 0) this.#start(lane);
     return this.#bridge.call(name, ...args);
   }
@@ -143,7 +143,9 @@ export class PacedBridge implements Bridge {
     }
   }
 
-  /** Starts the calls that may start. `changed` is a lane that has got a new call, or in which a call has ended. */
+  /**
+   * Starts as many queued calls as the limits allow. `changed` is a lane in which a call was just added or finished.
+   */
   #proceed(changed?: Lane): void {
     if (changed?.waiting.size) this.#ready.add(changed);
     else if (changed?.open === 0) this.#lanes.delete(changed.key);

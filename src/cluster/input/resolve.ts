@@ -36,8 +36,8 @@ export function parseHostPort(text: string, defaultPort: number, field: string):
 }
 
 /**
- * The text for a refused link-local address. Members exchange addresses without an IPv6 zone id, and a link-local
- * address is useless without one.
+ * The "expected ..." part of the error message for a link-local address. Such an address is refused because it is
+ * useless without an IPv6 zone id, and members exchange addresses without one.
  */
 export const NOT_LINK_LOCAL =
   'another address of that machine than its link-local one (fe80:...), which members cannot use';

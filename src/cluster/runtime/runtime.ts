@@ -46,7 +46,7 @@ import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
 import { joinFailed } from './targets.ts';
 
-/** Pause between two tries within `joinTimeoutMs`, ms. */
+/** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed, ms. */
 const JOIN_RETRY_MS = 250;
 
 /**
@@ -490,14 +490,18 @@ export class NodeRuntime {
     return outcome;
   }
 
-  /** Tries the seeds until a member lists this node. Resolves with false at `untilMs`. */
+  /**
+   * Keeps joining through the seeds until another member lists this node as alive. Resolves with false if that has not
+   * happened by `untilMs`.
+   */
   async #joinUntil(untilMs: number, seeds: readonly string[], commands: CommandRunner): Promise<boolean> {
     let isTrying = false;
     const end = (): void => {
       isTrying = false;
     };
     while (this.#now() < untilMs) {
-      // Do not await the join: it lasts as long as its slowest seed, and a faster seed may list us before then.
+      // Poll `isSeen` instead of awaiting the join. The join ends only when its slowest seed has answered or failed,
+      // and a faster seed may have accepted us long before.
       if (!isTrying) commands.call('join', seeds).then(end, end);
       isTrying = true;
       await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));

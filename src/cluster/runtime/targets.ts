@@ -12,7 +12,7 @@ export function targetAddress(text: string): Address | undefined {
   }
 }
 
-/** `to` is neither a member, nor an address, nor a leaf. */
+/** The error for a recipient `to` that is not a member's name, a leaf's name or an address. */
 export function unknownTarget(to: string): HearsayError {
   const text = `no member and no leaf is named ${JSON.stringify(to)}, and it is not an "ip:port" either`;
   return new HearsayError('ERR_MEMBER_UNKNOWN', text);

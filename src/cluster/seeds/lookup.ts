@@ -18,13 +18,16 @@ export type SeedFunction = (options: {
 /** What the option `seeds` accepts. */
 export type Seeds = readonly string[] | SeedFunction;
 
-/** What a source lists now, as plain data that can cross threads. */
+/** The seeds that one lookup has returned (see SeedLookup), as plain data that can cross threads. */
 export interface SourceResult {
   readonly seeds: readonly string[];
   readonly problems: readonly string[];
 }
 
-/** Asks a source. It runs on the application's thread, so that a command cannot delay the engine. Never rejects. */
+/**
+ * Looks up the seeds of a dynamic source, such as `dns+...`, `exec=...` or the program's seed function. It runs on the
+ * application's thread, so that an `exec=` command cannot delay the engine. Never rejects.
+ */
 export type SeedLookup = (source: string, stopped?: AbortSignal) => Promise<SourceResult>;
 
 /** Timeout of the program's seed function, ms. Without it, one call that hangs would end all retries. */

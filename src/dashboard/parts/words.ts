@@ -57,7 +57,7 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   log: '',
 };
 
-/** The sentence of an event, without its subject. */
+/** Describes an event in words, without the name of the member that it is about. */
 export function describeEvent({ kind, text }: LiveEvent): string {
   if (kind === 'log') return text ?? '';
   return text === undefined ? LONG_WORDS[kind] : `${LONG_WORDS[kind]}: ${text}`;
@@ -88,7 +88,7 @@ export function describeState({ members, agent }: Picture, id: number, now: numb
   }
 }
 
-/** `web-1`; `web-1, web-2`; `8 members of eu-north`. */
+/** A label for a group of members, such as `web-1`, `web-1, web-2` or `8 members of eu-north`. */
 export function nameGroup({ names, zones }: Members, ids: readonly number[]): string {
   const different = [...new Set(ids)];
   if (different.length <= 2) return different.map((id) => names[id]).join(', ');

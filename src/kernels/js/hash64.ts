@@ -17,7 +17,7 @@ const SECRET = fromHex(
 const SECRET_BYTES = 192;
 const STRIPE_BYTES = 64;
 const BLOCK_BYTES = 1024;
-/** Start values of the eight sums for long inputs, the low half first. */
+/** Initial values of XXH3's eight 64-bit accumulators for long inputs, each as a low and a high word. */
 const SUMS = Uint32Array.of(
   0xc2b2ae3d,
   0,
@@ -207,7 +207,7 @@ export class Hash64 {
     this.high = high ^ ((low << 17) | (high >>> 15)) ^ ((high << 24) | (low >>> 8));
     this.#multiply(0x1e98df25, 0x9fb21c65);
     const shifted = this.high >>> 3;
-    // (h >> 35) + length stays below 2^32.
+    // h ^= (h >> 35) + length. The sum is below 2^32, so only the low word changes.
     this.low ^= (shifted + length) | 0;
     this.#multiply(0x1e98df25, 0x9fb21c65);
     this.#shiftXor(28);
@@ -273,7 +273,7 @@ export class Hash64 {
     const stripes = Math.floor((length - 1 - BLOCK_BYTES * blocks) / STRIPE_BYTES);
     for (let s = 0; s < stripes; s++) this.#stripe(bytes, at + BLOCK_BYTES * blocks + STRIPE_BYTES * s, 8 * s);
     this.#stripe(bytes, at + length - STRIPE_BYTES, SECRET_BYTES - STRIPE_BYTES - 7);
-    // length x PRIME64_1; a length is below 2^53.
+    // Start with h = length * PRIME64_1. `length` is below 2^53, so it splits exactly into two words.
     this.#set(length | 0, Math.floor(length / 0x100000000));
     this.#multiply(0x85ebca87, 0x9e3779b1);
     for (let i = 0; i < 16; i += 4) {
@@ -384,9 +384,9 @@ export class Hash64 {
     this.low = Math.imul(own, low);
   }
 
-  /** The two halves of the 128-bit product, combined by xor. */
+  /** Sets h to the XOR of the upper and lower 64 bits of the 128-bit product a * b. */
   #multiplyFold(aLow: number, aHigh: number, bLow: number, bHigh: number): void {
-    // The four products of halves, added column by column.
+    // Long multiplication: form the four 32 x 32 bit products, and add them up with carries.
     const one = Math.imul(aHigh, bLow);
     const other = Math.imul(aLow, bHigh);
     const oneHigh = multiplyHigh(aHigh, bLow);

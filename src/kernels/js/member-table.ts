@@ -60,7 +60,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   readonly #rows: MemberRows;
   #copier: RowCopier | undefined;
   readonly #order: MemberOrder;
-  /** The profile in the current alive record. */
+  /** Scratch space for the profile (address, versions and metadata) in the alive record that is being applied. */
   readonly #draft: ProfileDraft;
 
   /** Throws ERR_ARENA_INVALID when createMemberTableArena() has not made `arena`. */
@@ -180,8 +180,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Writes the message that passes on change `index` of the list, and returns its length. Returns 0 when `capacity` may
-   * not be enough, or when the record of an accusation is gone.
+   * Encodes entry `index` of the table's change list as a gossip message, and returns its length. Returns 0 when the
+   * message might exceed `capacity`, or when it is an accusation whose original record is no longer in `codec`.
    */
   encodeUpdate(codec: PacketCodec, index: number, out: Uint8Array, at: number, capacity: number): number {
     return encodeChange(this.#rows, this, codec, index, out, at, capacity);
@@ -280,8 +280,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const received = u32[(at + RECORD.number) >>> 2] as number;
     const ext = u32[(at + RECORD.ext) >>> 2] as number;
     const isCreated = knownSlot < 0;
-    // A shortcut: nearly everything in a push/pull is known already. The steps below would have the same
-    // result.
+    // Fast path for a record that we already know, which is nearly every record of a push/pull. The steps below would
+    // give the same result.
     if (!isCreated && !isSelf) {
       const known = rows.at(knownSlot) >>> 2;
       const profileId = rows.u32[known + (ROW.profileId >>> 2)] as number;
@@ -320,12 +320,13 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
 
-    // Steps 6, 7 and 9. A jump of the incarnation is capped, except for an unknown member and for our own start.
+    // Steps 6, 7 and 9. Cap how far one message can raise the incarnation, unless the member is new or this is our own
+    // first announcement (`isBootstrap`).
     const incarnation = isCreated || isBootstrap ? received : countedIncarnation(knownIncarnation, received);
     const isLeap = incarnation !== received;
     if (isLeap && this.#isLeapTooSoon(nowMs)) return NEED.none;
     const precedence = supersedes(status, knownIncarnation, STATUS.alive, incarnation, updateFlags);
-    // A new row counts as one change, also when it stays dead.
+    // A new row starts as dead. If the record is not accepted, the row stays dead, but the table has still changed.
     if (isCreated && precedence !== PRECEDENCE.accept) rows.markChanged();
     if (
       precedence === PRECEDENCE.refute ||
@@ -374,7 +375,10 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     return NEED.none;
   }
 
-  /** True when an alive message about us, at our own incarnation, differs from what we announce. */
+  /**
+   * True when an alive message about us, at our own incarnation, differs from what we announce. Such a message comes
+   * from an earlier process with our name.
+   */
   #isOfEarlierBoot(row: number, codec: PacketCodec, at: number): boolean {
     const { u32 } = this.#rows;
     const ownExt = u32[(row + ROW.ext) >>> 2] as number;
@@ -388,10 +392,11 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Takes new details from an alive message at an incarnation that we already know. It takes newer capability flags. It
-   * also takes the layers and the start time if we lack them, which happens when we heard of the member through a node
-   * that does not forward them. A change of only the layers or the start time is not gossiped. Returns NEED.none, or
-   * the resource that has run out.
+   * Merges details from an alive message whose incarnation is not newer than the known one. Returns NEED.none, or the
+   * resource that has run out.
+   *
+   * Newer capability flags are applied and gossiped. The layers and the start time are filled in if we lack them, but
+   * are not gossiped on their own. We lack them if we heard of the member through a node that does not forward them.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -422,8 +427,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * Gives a row the profile of the draft. Returns NEED.none, or the resource that has run out; then nothing has
-   * changed.
+   * Interns the profile in `#draft`, and stores its id in the row's word `profileWord`. Returns NEED.none. If a
+   * resource has run out, it returns that resource and changes nothing.
    */
   #setProfile(profileWord: number): number {
     const { u32 } = this.#rows;
@@ -449,7 +454,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const nameOffset = codec.u32[(at + RECORD.nameOffset) >>> 2] as number;
     const nameLength = codec.u32[(at + RECORD.nameLength) >>> 2] as number;
     const nameId = this.names.internAt(codec.u8, nameOffset, nameLength);
-    // An interner that is shared with other tables can return an id beyond the end of our index by name id.
+    // Fail if the interner is full, or if the id does not fit into this table's index from name id to slot. The latter
+    // happens when the interner is shared, and another table has made it grow.
     if (nameId === 0 || nameId >= this.#rows.sections.nameCapacity) {
       this.names.release(nameId);
       this.profiles.release(profileId);
@@ -542,12 +548,12 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     rows.u32[extWord] = ext;
     rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
-    // The pause level says how long the member's process occasionally pauses. If nothing else has changed, do not
-    // gossip it: under overload all members announce pauses, and only their ring neighbours need the level, which they
-    // get from heartbeats.
+    // Do not gossip a change that affects only the pause level (how long the member's process occasionally pauses).
+    // Under overload all members announce pauses. Only their ring neighbours need the level, and they get it from
+    // heartbeats.
     //
-    // This applies only to members with the fast profile (EXT.fast). Other members never announce a level, so theirs
-    // must be forged. We do gossip a forged level, so that the member learns of it and can refute it.
+    // A member without EXT.fast never announces a level, so a level in its flags must be forged. We do gossip that one,
+    // so that the member learns of it and can refute it.
     const changed = (ext ^ known) & ((1 << EXT.sequenceShift) - 1);
     const isOnlyPause = (ext & EXT.fast) !== 0 && changed !== 0 && (changed & ((1 << EXT.pauseShift) - 1)) === 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, isOnlyPause ? 0 : flags | stall);

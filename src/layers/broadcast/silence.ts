@@ -16,7 +16,7 @@ const GRACE_MS = 1000;
  * are not chosen to forward them.
  */
 export class Silence {
-  /** Until when each position is avoided, the latest last. */
+  /** For each silent member's position, the time until which it is not chosen to forward. Oldest entries come first. */
   readonly #untilMs = new BoundedMap<number, number>(POSITIONS_MAX);
   /** When a member was last reported as silent. */
   readonly #reportedMs = new WeakMap<MemberRef, number>();

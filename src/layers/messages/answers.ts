@@ -18,8 +18,8 @@ export const REQUESTS_RESERVED = 256;
 export const REPLIES_MAX = 16_384;
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * A reply is kept this much longer than the caller's timeout, ms. That timeout starts only when the caller has sent its
- * last request, and sending to 10,000 members takes this long.
+ * How much longer than the caller's timeout a reply is kept, ms. A caller that asks many members starts its timeout
+ * only after sending to the last one, and sending to 10,000 members takes this long.
  */
 const SENDING_MS = 5000;
 
@@ -40,7 +40,7 @@ export interface AnswererPort {
   /** Passes a request to the application's thread. Returns false when `from` is not a living member. */
   emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
-  /** Does a step of a key change and returns the answer; undefined when the program will answer instead. */
+  /** Runs one step of a key rotation and returns the answer, or undefined when the program will answer instead. */
   keyStep(nowMs: number, data: Uint8Array): Uint8Array | undefined;
   refuse(): void;
 }

@@ -74,7 +74,7 @@ class Messages implements Layer {
   readonly #contacts = new FirstContacts();
   /** The parts that have timers. */
   readonly #parts: readonly { readonly dueMs: number | undefined; tick(nowMs: number): void }[];
-  /** What our clock said when the engine's clock was 0. */
+  /** A random offset that is added to the engine's time to get the `sentMs` of our envelopes. */
   #clockMs: number | undefined;
 
   constructor(port: LayerPort, access: KeyAccess = {}) {
@@ -201,8 +201,8 @@ class Messages implements Layer {
     } else {
       const done = (problem: string | undefined): void => {
         if (problem !== undefined || !isReliable) answer(problem);
-        // Call written() through the engine's command path rather than directly. That way it gets the current time, and
-        // the engine reads our timers afterwards.
+        // Call our own written() through callLayer() rather than directly. The engine then passes it the current time,
+        // and reschedules this layer's timer afterwards.
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
       const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);

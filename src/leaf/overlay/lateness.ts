@@ -15,7 +15,7 @@ export class Lateness {
   /** How long to wait for an announced message, ms. */
   waitMs = MARGIN * FIRST_MS;
 
-  /** How long to wait for an answer before asking somebody else, ms. */
+  /** How long to wait for a requested message before asking the next peer that has announced it, ms. */
   get againMs(): number {
     return this.waitMs / 4;
   }

@@ -16,16 +16,16 @@ import type { SliceLeaders } from './slice-leaders.ts';
 
 /** The time that an update needs to reach us and our neighbour, ms. Until then, our digests may differ. */
 export const SETTLE_MS = 50;
-/** Changes that are at most this old are repaired with packets, ms. */
+/** A repair by packets resends the member changes of this most recent period, ms. */
 const RECENT_MS = 2000;
 /** The number of times that we try to repair a difference with packets, before we fall back to a state exchange. */
 const PACKET_ATTEMPTS = 2;
 /**
- * During a join burst, a repair by state exchange is postponed by this long, ms, because a join list that removes the
- * difference is probably on its way.
+ * During a join burst, a repair by state exchange is postponed by this long, ms. The seed's list of new members is
+ * probably on its way, and will remove the difference.
  */
 const LIST_MS = 2000;
-/** While timers are late, a repair is postponed at most this many times in a row. */
+/** When the thread is overloaded (its timers fire late), a repair is postponed at most this many times in a row. */
 const SHED_MAX = 40;
 
 interface RepairParts {
@@ -101,9 +101,9 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // Compare 2 x SETTLE_MS after our last change. The successor needs SETTLE_MS to show a change in its heartbeat.
-      // It may also learn of the change later than we did, because a slice leader delays an update that closely follows
-      // another.
+      // Compare no earlier than 2 x SETTLE_MS after our last change. One SETTLE_MS is for the successor to update its
+      // heartbeat. The other allows for it learning of the change later than we did, because the members that relay
+      // updates (SliceLeaders) delay an update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
@@ -112,7 +112,10 @@ export class RingRepair {
     }
   }
 
-  /** Reads the digest of a heartbeat that the offload has received. Returns false when there is no new digest. */
+  /**
+   * Fetches the member digest from the latest heartbeat that was handled outside the engine (see HeartbeatOffload), and
+   * passes it to onDigests(). Returns false when there is no new digest.
+   */
   readOffload(nowMs: number): boolean {
     const { heartbeats, successor } = this.#parts.ring;
     const members = heartbeats.offload?.takeDigest();
@@ -153,11 +156,11 @@ export class RingRepair {
   }
 
   /**
-   * Waits for the first heartbeat of a new successor, and sends it our recent changes if none comes. A successor that
-   * sends us no heartbeat has missed the change that made us neighbours.
+   * Waits for the first heartbeat of a new ring successor. If none comes, the successor has missed the change that made
+   * us neighbours, so we send it our recent changes.
    *
-   * Comparing digests may never repair this. The successor may also have missed that it has a new successor of its own,
-   * and then nobody compares digests with it.
+   * We cannot leave this repair to the comparison of digests. The successor's view of the ring may be so outdated that
+   * no member compares digests with it.
    */
   #awaitSuccessor(nowMs: number): void {
     const { config, joinBurst, members } = this.#context;
@@ -176,8 +179,8 @@ export class RingRepair {
   }
 
   /**
-   * Lists the comparisons in which we differ from the successor's last heartbeat. The id is that of a checksum, or
-   * undefined for the digest of the member list.
+   * Lists our digests and checksums that differ from those in the successor's last heartbeat. `id` is the checksum's
+   * id, or undefined for the digest of the member list.
    */
   #differing(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
     const found: [number | undefined, Mismatch][] = [];
@@ -189,8 +192,8 @@ export class RingRepair {
   }
 
   /**
-   * Returns our digest that is comparable with one that another member has sent. A heartbeat with checksums carries the
-   * `stateDigest`, and one without them the `nameDigest`.
+   * Returns our own digest of the same kind as the one in a received heartbeat: `stateDigest` if that heartbeat has
+   * checksums, and otherwise `nameDigest`.
    */
   #digestLike({ checksums }: Digests): number {
     return checksums ? this.#context.members.stateDigest : this.#context.members.nameDigest;
@@ -201,11 +204,12 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Do not exchange state in a mixed cluster (see SliceLeaders.isMixed), where gossip may still bring the updates.
+    // Two conditions rule out a state exchange. One is a cluster in which more than a few members lack the fast profile
+    // (see SliceLeaders.isMixed), because gossip may still bring the updates there.
     //
-    // Do not exchange state while our table is flooded with spoofed members either (see UnverifiedMembers), because
-    // that would spread them. The exception is when we have refuted an accusation since the last exchange. We may then
-    // have been partitioned, which makes real members look spoofed too.
+    // The other is a table flooded with spoofed members (see UnverifiedMembers), because an exchange would spread them.
+    // We ignore the flood if we have refuted an accusation since the last exchange: we may have been partitioned, and
+    // that makes real members look spoofed too.
     const mayExchange =
       !leaders?.isMixed &&
       (!unverified.isFlooded || stats.refutations > this.#refutations) &&

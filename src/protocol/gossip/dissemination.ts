@@ -16,7 +16,7 @@ const LIKELY_SPOOFED_TRANSMITS = 3;
 
 const runChange = new ChangeView();
 
-/** Brings updates to the members outside of our Scope. */
+/** Forwards updates to the members that this node does not gossip to directly: those in other zones (see Scope). */
 export interface Forwarder {
   /**
    * Forwards the update bytes[start, end) about a member to other zones, if this node is a relay of that member's zone.
@@ -25,11 +25,11 @@ export interface Forwarder {
 }
 
 /**
- * Outgoing membership updates (protocol §10). Each takes the routes that the UrgentPath gives it. Those for gossip
- * are queued, and leave in pings, acks and gossip packets.
+ * Sends membership updates (protocol §10). UrgentPath chooses the routes of each update. An update that is routed to
+ * gossip is queued, and then piggybacked on pings and acks or sent in gossip packets.
  *
- * All updates about a member are queued under its name, refutations too. So a newer update replaces an older
- * update that is still waiting (protocol §9.5 explains why).
+ * All updates about a member are queued under its name, refutations too. So a newer update replaces an older update
+ * that is still waiting (protocol §9.5 explains why).
  */
 export class Dissemination {
   readonly #context: Context;
@@ -48,11 +48,11 @@ export class Dissemination {
   }
 
   /**
-   * Passes on an alive message, or an alive entry of a push/pull, about `slot`. `change` is the change that the message
-   * caused in the table.
+   * Relays an alive message, or an alive entry of a push/pull, about the member in `slot`. `change` is the change that
+   * it caused in the table.
    *
-   * The message is sent with the incarnation at which we accepted it, and with the newest capability flags that we
-   * know. A message about our own name describes another process, so it keeps the flags with which it arrived.
+   * The relayed message carries the incarnation at which we accepted it, and the newest capability flags that we know.
+   * A message about our own name keeps its original flags, because it describes another process.
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
@@ -111,15 +111,18 @@ export class Dissemination {
     this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
   }
 
-  /** If we are a slice leader (see SliceLeaders), sends our slice what we know about a member. */
+  /**
+   * If this node relays urgent updates to a group of members (a slice, see SliceLeaders), sends that group an alive
+   * message about the member in `slot`.
+   */
   relayToSlice(slot: number): void {
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
     if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
   }
 
   /**
-   * Announces that we are alive, by default at our present incarnation and address. A `token` other than 0 is reported
-   * as finished when the update has been sent often enough.
+   * Announces that we are alive, by default at our current incarnation and address. To learn when the update has been
+   * transmitted often enough, pass a nonzero `token`. The queue then reports that token as finished.
    */
   announceSelf(urgency: number, token = 0, incarnation?: number, address?: Address): void {
     const { kernels, members, self } = this.#context;
@@ -199,16 +202,19 @@ export class Dissemination {
   }
 
   /**
-   * True when an update is gossiped. That normally depends only on its `route`. The exception is an update from another
-   * zone, which is not gossiped if the ring repairs missed updates. Each such update arrives at several of our zone's
-   * relays (see Zones), and a backlog would build up if all of them gossiped it.
+   * True when an update should also be gossiped. Normally its `route` decides that. But an update from another zone is
+   * not gossiped when RingRepair would make up for its loss anyway. Several relays of our zone receive each such update
+   * (see Zones), and a backlog would build up if all of them gossiped it.
    */
   #isGossiped(slot: number, route: number): boolean {
     const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);
     return (route & ROUTE.gossip) !== 0 && !(isRelayed && this.#urgent.isRepaired);
   }
 
-  /** Sends the update that was encoded at [start, end) of the queue's bytes on its routes. `start` is from open(). */
+  /**
+   * Sends an encoded update on each route in `route`, and queues it if it is to be gossiped. The update is at [start,
+   * end) of the queue's bytes, where `start` is the result of UpdateQueue.open().
+   */
   #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;

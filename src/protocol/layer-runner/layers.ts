@@ -15,7 +15,7 @@ import { type ZoneActions, zoneViewOf } from './zone-view.ts';
 
 /** Maximum number of payload bytes of our acks. More would leave no space for updates. */
 export const ACK_BYTES_MAX = 512;
-/** Layers of programs have ids from here on. Lower ids are hearsay's own. */
+/** The lowest id of a layer that a program defines. Lower ids belong to hearsay's built-in layers. */
 const PROGRAM_ID_MIN = 16;
 /** A program's layer is stopped when a single call takes longer than this. */
 export const CALL_MS_MAX = 50;
@@ -45,7 +45,7 @@ class UnverifiedMember implements MemberRef {
 
 /** How the layers send messages. */
 export interface LayerCarrier extends ZoneActions {
-  /** Sends a message of a layer to an address in a packet. */
+  /** Sends a layer's message as a datagram to an address, which need not belong to a member. */
   sendTo(address: Address, message: Uint8Array, options: SendOptions): void;
   /** Sends a message of a layer (id byte and body) to a member. */
   send(slot: number, message: Uint8Array, options: SendOptions): void;
@@ -54,10 +54,10 @@ export interface LayerCarrier extends ZoneActions {
   deliverBatch: Required<LayerPort>['deliverBatch'];
   /** Sends a broadcast to a member that does not have the layer `broadcast`. */
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
-  /** As LayerPort.sendOnSlices(), with the id byte in front of each body. */
+  /** Spreads a message in two hops (see LayerPort.sendOnSlices()). Here each body begins with the layer's id byte. */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   setChecksum: LayerPort['setChecksum'];
-  /** Queues a user message of memberlist. `done` is called when it was sent often enough. */
+  /** Gossips `payload` as a plain memberlist user message. `done` is called after its last retransmission. */
   gossipPlain(payload: Uint8Array, done: () => void): void;
 }
 
@@ -73,7 +73,7 @@ interface Running {
    */
   readonly heard: WeakSet<MemberRef>;
   secondMs: number;
-  /** How many messages the layer may still send while it handles one; undefined at other times. */
+  /** While the layer handles a received message: how many replies it may still send. Otherwise undefined. */
   answersLeft: number | undefined;
   dueMs: number;
   token: number;
@@ -90,7 +90,7 @@ export class Layers {
   readonly #rounds: LayerGossip;
   readonly #byId: (Running | undefined)[] = [];
   readonly #running: Running[] = [];
-  /** The layers that write to acks, and those that read them. In an idle cluster, every packet is a ping or an ack. */
+  /** The layers that add a payload to acks, and those that read it. Precomputed, because acks are frequent. */
   readonly #ackWriters: readonly Running[];
   readonly #ackReaders: readonly Running[];
   /** True when a program's layer reads acks. Such a layer is also called for acks without a payload. */
@@ -99,7 +99,7 @@ export class Layers {
   readonly #changed = new Map<string, MemberChange>();
   readonly #wantsChanges: boolean;
   #hasChanged = false;
-  /** True when a layer that writes to acks was called since the last standingAckPayload(). */
+  /** True when the payload from standingAckPayload() may be outdated, because a layer that writes it has run since. */
   isAckStale = true;
   readonly #ack = new Uint8Array(ACK_BYTES_MAX);
   readonly #views: LayerViews;
@@ -133,15 +133,15 @@ export class Layers {
     this.#wantsChanges = this.#running.some(({ layer }) => layer?.memberChanged !== undefined);
   }
 
-  /** Reads the first timers of the layers. */
+  /** Schedules the first timer of each layer. */
   start(nowMs: number): void {
     for (const running of this.#running) this.#arm(nowMs, running);
   }
 
   /**
-   * Receives a message: the id of the layer and the body, without the type byte. `from` is the slot of the sender, -1
-   * when it is not a member. With `isKeepable` the layer gets the message without a copy. The caller must then never
-   * change it, and the message must take up most of its underlying buffer.
+   * Passes a received message (the layer's id byte, then the body) to its layer. `from` is the sender's slot, or -1 for
+   * a non-member. `isKeepable` lets the layer keep `message` without a copy. Set it only if you will never modify the
+   * message, and if it fills most of its underlying buffer.
    */
   receive(
     nowMs: number,
@@ -351,7 +351,7 @@ export class Layers {
     this.#call(nowMs, running, (layer) => layer.tick?.(nowMs));
   }
 
-  /** The next round of gossip for messages of layers. */
+  /** Runs one gossip round for the messages that layers have queued. */
   gossipRound(nowMs: number): void {
     this.#rounds.tick(nowMs);
   }

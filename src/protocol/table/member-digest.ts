@@ -5,7 +5,7 @@ import type { MemberDigest } from '../layer.ts';
 import type { TableView } from './table-view.ts';
 import type { UpdateMemory } from './update-memory.ts';
 
-/** Sums over the names of all living members. Two members with the same list have the same sums. */
+/** The number of living members and the sums of their name hashes. Equal member lists have equal digests. */
 export function digestOf(members: TableView): MemberDigest {
   return { count: members.livingCount, sums: members.nameSums };
 }

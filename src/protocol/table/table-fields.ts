@@ -14,7 +14,7 @@ export function markLeaving(table: MemberTable): void {
   table.u32[TABLE.leaving >>> 2] = 1;
 }
 
-/** The number of changes that the last call has listed. */
+/** The number of entries that the table's last operation wrote to its change list. */
 export function listedChanges(table: MemberTable): number {
   return table.u32[TABLE.outCount >>> 2] as number;
 }
@@ -42,7 +42,7 @@ export function isSlotUsed(table: MemberTable, slot: number): boolean {
   return table.u32[(table.rowsOffset + slot * ROW.stride + ROW.nameId) >>> 2] !== 0;
 }
 
-/** A slot of the last sample. */
+/** The slot at `index` in the result of the last MemberTable.sample(). */
 export function pickedSlot(table: MemberTable, index: number): number {
   return table.u32[(table.picksOffset >>> 2) + index] as number;
 }
@@ -63,7 +63,10 @@ export function allowFastPath(table: MemberTable, bits: number): void {
   table.u32[TABLE.fastPath >>> 2] = bits;
 }
 
-/** Makes MemberTable.absorb() leave updates about this member to the engine. Slot -1 = nobody. */
+/**
+ * Tells the table which member has this role; -1 = none. MemberTable.absorb(), the fast path, then skips updates about
+ * that member, so that the engine handles them.
+ */
 export function watchRow(table: MemberTable, role: 'successor' | 'predecessor' | 'leader', slot: number): void {
   table.u32[TABLE[role] >>> 2] = slot + 1;
 }

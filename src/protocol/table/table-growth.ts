@@ -91,8 +91,8 @@ function moveTable(
 }
 
 /**
- * Grows an interner to hold more ids, more bytes, or both. When half of the heap consists of freed blocks, compacting
- * it is enough.
+ * Rebuilds an interner with room for more ids, more bytes, or both. Rebuilding compacts the heap, so the heap need not
+ * grow if less than about half of it is in use.
  */
 function grow(interner: Interner, membersMax: number): void {
   const { u32, capacity } = interner;
@@ -100,7 +100,8 @@ function grow(interner: Interner, membersMax: number): void {
   const ids = u32[HEADER.live >>> 2] as number;
   const usedBytes = internerUsedBytes(interner.arena);
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
-  // Leave one spare id, because a member whose profile changes briefly holds both the old id and the new one.
+  // A large interner grows to its final size in one step (see LEAP). The + 1 is a spare id, because a member whose
+  // profile changes briefly holds both the old id and the new one.
   const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
   interner.setArena(
     grownInternerArena(interner.arena, {

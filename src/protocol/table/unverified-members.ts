@@ -23,8 +23,9 @@ export const UNVERIFIED_PER_PERIOD = 16;
  * and all of them answer. But anybody can announce a hundred thousand members that do not exist. Probes and gossip
  * would then go to them, and a real failure would be detected only after hours.
  *
- * So when unverified members do not answer, this node counts as flooded. Regular probes, gossip and push/pull then use
- * only verified members, and unverified ones are probed separately. A member that answers becomes verified.
+ * So when unverified members do not answer, this node counts as flooded. Regular probes then skip unverified members,
+ * which are probed separately. Gossip and push/pull prefer verified members as targets, and fall back to unverified
+ * ones only when too few verified ones qualify. A member that answers becomes verified.
  */
 export class UnverifiedMembers {
   readonly #kernels: EngineKernels;

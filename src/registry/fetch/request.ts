@@ -17,7 +17,7 @@ export interface ServiceRequest {
   readonly extensions: object;
 }
 
-/** RFC 9110, section 9.2.2. fetch() does not allow TRACE. */
+/** The idempotent methods (RFC 9110, section 9.2.2), except TRACE, which fetch() does not allow. */
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const BODY_HEADERS = ['content-type', 'content-length', 'content-encoding', 'content-language', 'content-location'];

@@ -78,7 +78,7 @@ class Trial implements Playable {
     this.#parameters = parameters;
     simulation.check(new BoundsChecker(), this.#tombstones, this.#calm, this.#suspicions, this.#broadcasts);
     this.#hasLies = parameters.faults.some(({ kind }) => kind === 'lies' || kind === 'liar');
-    // Forged updates cause incarnations that no member ever had, so these checks are not possible then.
+    // Skip these checkers when updates are forged, because forgeries contain incarnations that no member ever had.
     if (!this.#hasLies) simulation.check(IncarnationChecker.of(simulation), new OwnershipChecker());
   }
 
@@ -110,7 +110,7 @@ class Trial implements Playable {
     const simulation = this.#simulation;
     const startMs = simulation.nowMs;
     const endMs = startMs + SAFETY_PERIODS * periodMs;
-    // A fault that would end later ends with the phase.
+    // Sort the start and end actions of all faults by time. An action after the end of this phase is moved to `endMs`.
     const moments = this.#parameters.faults
       .flatMap((fault) => momentsOf(simulation, fault, periodMs))
       .map(({ atMs, act }) => ({ atMs: Math.min(startMs + atMs, endMs), act }))
@@ -118,7 +118,8 @@ class Trial implements Playable {
     for (const { atMs, act } of moments) {
       this.#runTo(atMs, periodMs);
       act();
-      // Check at once, because an overfull queue lasts only until the node's next packet.
+      // Run the checkers now, without advancing time. If the fault has overfilled a queue, that is visible only until
+      // the node sends its next packet.
       simulation.run(0);
     }
     this.#runTo(endMs, periodMs);

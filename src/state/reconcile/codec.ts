@@ -21,14 +21,14 @@ import {
 
 /** Version of all message formats in this folder. */
 const FORMAT_VERSION = 1;
-/** Maximum size of a message, bytes: the largest budget, plus one record that exceeds it. */
+/** Maximum size of a message, bytes. It allows for the largest `budgetBytes` (port.ts), plus one oversized record. */
 export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
  * The maximum number of bytes in a message, not counting its records. A receiver can handle this much in a few
  * milliseconds. Senders stay well below it.
  */
 const REST_BYTES_MAX = 1 << 18;
-/** Maximum number of runs of one writer in a digest. */
+/** Maximum number of sequence number ranges (WriterVersion.ahead) that a reader accepts for one writer. */
 const RUNS_READ_MAX = 1024;
 
 /** Appends to a buffer that grows. It cannot fail. */
@@ -73,7 +73,7 @@ export class MessageWriter {
     this.length += bytes.length;
   }
 
-  /** The length of a text in UTF-8, and its bytes. */
+  /** Writes a string as its UTF-8 length (a varint), followed by its UTF-8 bytes. */
   text(text: string): void {
     const start = this.length;
     this.varint(text.length);
@@ -121,7 +121,7 @@ export class MessageReader extends ByteReader<Refused> {
     return this.skip(length) ? recurringText(this.source, this.at - length, this.at) : '';
   }
 
-  /** Lets a kernel decode records into `fields`. Their offsets are relative to `source`. */
+  /** Decodes the next `count` records into `fields`, using `kernel`. Offsets in `fields` are relative to `source`. */
   index(kernel: MapRecords, count: number, fields: Int32Array): void {
     if (this.refused !== undefined) return;
     const end = kernel.index(this.source, this.at, count, fields);
@@ -195,10 +195,10 @@ export class EntryWriter {
     this.#timeMs = timeMs;
   }
 
-  /** Writes a version with at most `runs` of its runs. */
+  /** Writes a WriterVersion, including at most `runs` of the sequence number ranges in `ahead`. */
   version({ writer, max, gc, ahead }: WriterVersion, runs = 0): void {
-    // Do not remember the name for later references. A writer's version is written once, after that writer's records,
-    // so the name rarely appears again.
+    // Use #name() instead of writer(), which would also store the name for back-references. A version is written once,
+    // after its writer's records, so the name rarely appears again.
     this.#name(writer);
     this.#out.varint(max);
     this.#out.varint(gc);
@@ -226,7 +226,8 @@ export class EntryWriter {
   }
 
   /**
-   * Writes a known writer's number and returns that writer. For a new writer it writes the name and returns undefined.
+   * Writes a reference to a writer. If `#writers` has it, this writes its number and returns its entry. Otherwise it
+   * writes 0 and the full name, and returns undefined.
    */
   #name(name: string): { sequence: number } | undefined {
     const known = this.#writers.get(name);
@@ -266,7 +267,8 @@ export class EntryReader {
   }
 
   /**
-   * Reads the entries, which come first in a message. Entries that `isWanted` rejects cost neither hashes nor objects.
+   * Reads the entries, which come first in a message. Those that `isWanted` rejects are skipped without being hashed or
+   * allocated.
    */
   entries(hash?: MessageHash, isWanted?: (writer: string, sequence: number) => boolean): StateEntry[] {
     const input = this.#in;

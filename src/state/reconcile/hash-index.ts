@@ -17,9 +17,9 @@ const PART_BITS = 8;
 const PARTS = 1 << PART_BITS;
 /** A part doubles its number of buckets when it averages more than this many records per bucket. */
 const LOAD_MAX = 4;
-/** Words of a node: count, sum (low, high). */
+/** A tree node has three u32 words: its record count, and the low and high halves of its fingerprint sum. */
 const NODE_WORDS = 3;
-/** Maximum number of buckets of a part, as a power of two. Positions have 32 bits. */
+/** log2 of the maximum number of buckets in a part: the bits of a 32-bit position that do not select the part. */
 const BITS_MAX = 32 - PART_BITS;
 
 interface Part {
@@ -192,7 +192,10 @@ export class HashIndex implements HashIndexView {
     return -1;
   }
 
-  /** Returns false when `visit` has stopped. */
+  /**
+   * Calls `visit` for each slot in a bucket whose position starts with the `depth` bits of `prefix`. Stops and returns
+   * false as soon as `visit` returns false.
+   */
   #walk(
     part: Part,
     bucket: number,

@@ -13,11 +13,11 @@ const TOGETHER_MS = 1000;
 const ASKED_AT_ONCE = 32;
 
 export interface InitialSyncPort extends ComparisonsPort {
-  /** True while we still wait for something else that an up-to-date copy needs. */
+  /** True while the sync must wait for something besides comparisons: a clock vote, or the deletion history. */
   isWaiting(): boolean;
   /** True while an exchange with this member runs, whoever has opened it. */
   isExchanging(peer: string): boolean;
-  /** The age of this copy of the map, or of the oldest copy that it was compared with if that is higher, ms. */
+  /** The age of this replica, ms. After a comparison with an older replica, it inherits that replica's age. */
   ageMs(nowMs: number): number;
   wallMs(): number;
 }
@@ -64,7 +64,7 @@ export class InitialSync {
     this.#comparisons = new Comparisons(this.#prng, this.#port);
   }
 
-  /** Notes that an exchange has brought a shared record. */
+  /** Notes that an exchange with `peer` has delivered a shared (not node-owned) record with the timestamp `timeMs`. */
   noteReceived(nowMs: number, peer: string, timeMs: number): void {
     const oldestMs = this.#unfinished.get(peer);
     if (oldestMs !== undefined || this.#port.ageMs(nowMs) < ESTABLISHED_MS)
@@ -72,8 +72,8 @@ export class InitialSync {
   }
 
   /**
-   * Notes that an exchange is complete, whichever side opened it. Returns true when it has brought records older than
-   * our copy.
+   * Notes that an exchange is complete, whichever side opened it. Returns true when `peer` has sent records that were
+   * written before our replica was created.
    */
   noteFinished(nowMs: number, peer: string): boolean {
     const isOlder = this.#isBefore(nowMs, this.#unfinished.get(peer));
@@ -83,9 +83,9 @@ export class InitialSync {
   }
 
   /**
-   * Returns the members that we ask for the map although they have not announced that they have it. We ask them only
-   * while fewer than MEMBERS are known to have the map. One of them may have opened it a moment ago, with its
-   * announcement still on the way, and with so few replicas each one matters.
+   * Returns the members to ask for the map although they have not announced it. The list is empty once we know of
+   * MEMBERS replicas. With fewer replicas each one matters, and a member may have just opened the map, with its
+   * announcement still in flight.
    */
   unheard(nowMs: number): string[] {
     if (this.#waiting.length === 0 || this.#peers.nearest.length >= MEMBERS) return [];
@@ -94,7 +94,7 @@ export class InitialSync {
     return this.#peers.others().filter((peer) => !comparisons.hasAnswered(peer) && !comparisons.isStalled(nowMs, peer));
   }
 
-  /** Continues the work. Returns true when the wait has ended. */
+  /** Starts the comparisons that are still needed. When none are, it calls the waiting callbacks and returns true. */
   advance(nowMs: number): boolean {
     if (this.#waiting.length === 0) return false;
     const comparisons = this.#comparisons;
@@ -126,10 +126,10 @@ export class InitialSync {
   }
 
   /**
-   * Returns a member that disappeared in the middle of its transfer to us, so that we may lack some of its records.
+   * Returns a member that disappeared while it was sending us its records, so that we may lack some of them.
    *
-   * The member is no longer returned once we have completed a comparison with a replica that is old enough to replace
-   * it. That replica must be older than all records that the member had sent us.
+   * The loss is ignored once we have fully compared with a replica that is older than all records from that member.
+   * Such a replica is assumed to have had the missing records too.
    */
   #lostWith(nowMs: number): string | undefined {
     for (const [peer, oldestMs] of this.#unfinished) {

@@ -37,7 +37,10 @@ export interface ReplicaOptions extends SpreaderOptions {
   readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
   /** True when only the members of one zone share the map. */
   readonly isLocal: boolean;
-  /** True to skip routine exchanges inside a zone while the ring's heartbeats compare the map's checksum. */
+  /**
+   * If true, routine exchanges within a zone are skipped as long as the ring's heartbeats already detect differences by
+   * comparing the map's checksum.
+   */
   readonly reliesOnRing?: boolean;
   /** Distance of members, to prefer near ones for exchanges. */
   readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
@@ -54,7 +57,10 @@ export interface ReplicaNode {
 /** A peer that has changed, and its previous state. */
 export type PeerChange = readonly [peer: Peer, before: Peer | undefined];
 
-/** Sends a copy of a message. `kind` is a value of BODY. With `ticket` ≠ 0, sent() must be called afterwards. */
+/**
+ * Sends a message to the members `to`, copying `body`. `kind` is a value of BODY. If `ticket` is not 0, the
+ * implementation must later report the outcome by passing the ticket to Replica.sent().
+ */
 export type Send = (
   to: readonly string[],
   kind: number,
@@ -89,8 +95,8 @@ export class Replica {
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
   /**
-   * The baseline for detecting that the number of peers of this map has doubled. It is set to the number of peers at
-   * each doubling, and whenever that number falls below it.
+   * The peer count against which notePeers() detects a doubling. It is reset to the current count after each doubling,
+   * and when the count drops below it.
    */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
@@ -109,14 +115,16 @@ export class Replica {
   /** The number of records that exchanges have sent. */
   #sent = 0;
   /**
-   * The slots of the records that our exchanges have sent since a snapshot was restored. The exchange partners lacked
-   * these records, so we spread them to all members after the next complete exchange. undefined unless a restore is
-   * waiting for that exchange.
+   * The slots of the records that exchange partners turned out to lack after we restored a snapshot. The next complete
+   * exchange ends the collection, and these records are then spread to all members. undefined at all other times.
    */
   #lacked: Set<number> | undefined;
-  /** Bytes that were sent on request since the last tick. */
+  /** Bytes sent in answer to other members' requests in the current gossip interval (see GIVEN_BYTES_MAX). */
   #given = 0;
-  /** The latest stamp in the oldest restored snapshot; 0 without one. */
+  /**
+   * The timestamp of the newest record in the restored snapshot; 0 if none was restored. With several snapshots, this
+   * is the earliest of those timestamps.
+   */
   restoredMs = 0;
   /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
   #holds = 0;
@@ -211,7 +219,10 @@ export class Replica {
     if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
   }
 
-  /** Notes changes of the node's peers. When only a peer's announcement has changed, `before` is the peer itself. */
+  /**
+   * Handles changes of the node's peers. Each change is a pair of the peer and its previous state. If a peer has only
+   * changed what it announces about its maps, both are the same object.
+   */
   notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
     const replicaPeers = this.#replicaPeers;
     const hadNobody = replicaPeers.size === 0;
@@ -374,8 +385,8 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
-      // Review all owners regularly, because we may learn of one without receiving any of its records: an exchange can
-      // report just its writer's version.
+      // Regularly check for every owner whether its records should expire. Checking when a record arrives is not
+      // enough, because an exchange can tell us of an owner through its WriterVersion alone, without any record.
       for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
@@ -418,7 +429,10 @@ export class Replica {
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
   }
 
-  /** Call this when our time has jumped, because we may have wrongly refused or expired records. */
+  /**
+   * Call this when our clock has jumped. It starts a full comparison, because we may have wrongly refused or expired
+   * records while the clock was off.
+   */
   timeStepped(nowMs: number): void {
     this.#initialSync.reset();
     this.#collector.timeStepped(nowMs);
@@ -426,7 +440,7 @@ export class Replica {
     if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
   }
 
-  /** Since when we know of every deletion, ms since 1970. */
+  /** The time since which this replica knows of every deletion in the map, ms since 1970. */
   historyMs(nowMs: number): number {
     return this.store.wallMs - (nowMs - this.#history.sinceMs);
   }
@@ -479,7 +493,7 @@ export class Replica {
     this.#exchangeSoon();
   }
 
-  /** Called after a complete comparison: we now have all that this member had, and it has all that we had. */
+  /** Called after a complete exchange, when each side has all records that the other side had. */
   #compared(nowMs: number, { peer, isOpener }: ExchangeReport): void {
     const isOlder = this.#initialSync.noteFinished(nowMs, peer);
     if (isOpener || isOlder) this.#history.noteCompared(nowMs, peer, isOlder);
@@ -532,14 +546,14 @@ export class Replica {
   }
 
   /**
-   * Replaces old parts of counters by their sum, a fold (see CounterFolds). One member does this for all, and only when
-   * all members understand folds.
+   * Compacts counters: replaces the old per-writer records of a counter by one record with their sum (see
+   * CounterFolds). One member does this for the whole cluster, and only when all members support it.
    */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;
-    // `knownMs` is the time up to which we have all writes. That is the present if our deletion history spans the whole
-    // retention time. Otherwise it is the time of the restored snapshot, or 0 without one. Fold only up to `knownMs`,
-    // because other members may have later parts that we lack.
+    // Fold only up to `knownMs`, the time up to which we are sure to have all writes. Other members may have later
+    // records that we lack. `knownMs` is the present if our deletion history spans the whole retention time. Otherwise
+    // it is the time of the restored snapshot, or 0 without one.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
     if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));

@@ -25,7 +25,7 @@ export class ByteHeap {
   page = 0;
   at = 0;
 
-  /** Allocates a block. Its place is in `page` and `at`. */
+  /** Allocates a block of `length` bytes, and returns its location in the fields `page` and `at`. */
   allocate(length: number): void {
     if (length > SHARED_MAX) {
       this.page = this.#newPage(new Uint8Array(length));
