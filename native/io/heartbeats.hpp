@@ -27,14 +27,14 @@ class Heartbeats {
   bool is_attached() const { return heartbeat_table_.rows() > 0; }
   uint32_t rows() const { return heartbeat_table_.rows(); }
 
-  /// Handles those datagrams of a received batch that need no JavaScript: expected heartbeats, and whatever `fast_path`
-  /// accepts. It marks their descriptors with flag_taken.
+  /// Handles the datagrams of a received batch that need no JavaScript: expected heartbeats, and whatever `fast_path`
+  /// accepts. Marks the descriptor of each handled datagram with flag_taken.
   void take(std::span<uint8_t> ring, int count, ReceiveFastPath* fast_path) {
     using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
-    // `waiting` lists the members (as rows of the heartbeat table) that have a datagram in this batch which JavaScript
-    // must handle. Later datagrams for these members skip the fast path, so that they do not overtake that datagram.
+    // `waiting` lists the members (by heartbeat table row) for which this batch has a datagram that is left to
+    // JavaScript. Their later datagrams skip the fast path too, so that they are handled in order.
     uint32_t waiting[kUdpBatch];
     uint32_t* waiting_end = waiting;
     for (int i = 0; i < count; i++) {
@@ -66,7 +66,8 @@ class Heartbeats {
     return outcome;
   }
 
-  /// See HeartbeatTable::tend().
+  /// Sends the heartbeats that are due. Returns true if an incoming heartbeat is overdue, or if this call is late (see
+  /// HeartbeatTable::tend()).
   bool tend() {
     const bool is_alarm = heartbeat_table_.tend(
         std::floor(now()), [this](uint32_t row, const kernels::Datagram& datagram) { add(row, datagram); });
@@ -158,7 +159,7 @@ class Heartbeats {
   UdpSocket& socket_;
   kernels::HeartbeatTable heartbeat_table_;
   uint32_t first_ip_ = 0;
-  /// Descriptors, then a slot for each datagram.
+  /// The outgoing batch: first all descriptors, then a fixed-size slot for the bytes of each datagram.
   std::vector<uint8_t> batch_;
   std::vector<uint8_t> peeked_;
   uint32_t count_ = 0;

@@ -13,7 +13,7 @@ class BroadcastIndex {
  public:
   explicit BroadcastIndex(const QueueView& view) : view_(view) {}
 
-  /// The entry with a key, plus 1; 0 when there is none.
+  /// Returns 1 + the index of the entry that has this key, or 0 when there is none.
   uint32_t find(uint32_t key) const { return buckets()[bucket_of(key)]; }
 
   /// Adds a key that is not in the table.

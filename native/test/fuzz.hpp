@@ -78,7 +78,8 @@ class Input {
   std::size_t at_ = 0;
 };
 
-/// Any word, a small one, or one that makes sums overflow.
+/// Reads a u32 from the input, biased towards edge cases: small values, and values just below 2^31 or 2^32, which make
+/// sums overflow.
 inline uint32_t odd_word(Input& input) {
   switch (input.u8() % 4) {
     case 0:
@@ -116,7 +117,7 @@ class Memory {
     return value;
   }
 
-  /// reset() will restore this state.
+  /// Saves the arena's current bytes, for reset() to restore.
   void save() { fresh_.assign(data(), data() + size_); }
   void reset() { std::memcpy(data(), fresh_.data(), size_); }
 

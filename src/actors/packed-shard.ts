@@ -1,4 +1,4 @@
-// A shard without a store, as it moves between hosts.
+// The serialized form in which a shard of actors is handed from host to host when there is no store.
 import { Buffer } from 'node:buffer';
 import type { ShardConflict } from '../index.ts';
 import { bytesOf, textOf } from '../util/bytes.ts';
@@ -16,7 +16,7 @@ export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
  * that line for an actor that nobody calls, and so preserves it in the next handoff.
  */
 export const HEADER = 'hearsay actors 1\n';
-/** The `version` in the line of an alarm. */
+/** The format version of an alarm's line. It is written where an actor's line has its `version`. */
 const ALARM_FORMAT = 1;
 const NEWLINE = 10;
 const QUOTE = 34;

@@ -10,23 +10,23 @@ import type { Frame, Refusal } from './wire.ts';
  */
 const REJECTION_PAUSE_MS = 10;
 
-/** One run of a method. */
+/** One execution of an actor's method. */
 export class Run {
   /** Unique among all runs in the cluster. */
   readonly id: string;
   /** The call chain: the running methods that wait for this run's result, followed by this run itself. */
   readonly chain: readonly Frame[];
-  /** Set once the state was read. */
+  /** Set once the actor's state has been loaded. */
   session: Session | undefined;
-  /** True once the run has ended, so that the next call of its key may start. */
+  /** True once the run has ended, so that the next call to the same actor may start. */
   isOver = false;
   deletes = false;
-  /** The actor's alarm, as the method has left it so far. */
+  /** The actor's alarm, including the changes that the method has made to it so far. */
   alarm: StoredAlarm | undefined;
   readonly #clock: ShardClock;
   /**
-   * Counts what keeps the run alive: one hold while the call is unanswered, and one while the method's promise is
-   * pending, even after its timeout.
+   * A reference count of what keeps the run alive. It counts 1 until the call is answered, plus 1 until the method's
+   * promise settles, which may be after the call has timed out.
    */
   #holds = 1;
   #confirmation: Promise<void> | undefined;

@@ -6,9 +6,10 @@ import { errorMessage } from '../util/error-message.ts';
 const FAILING_MS = 1000;
 const PROBE_PAUSE_MS = 250;
 /**
- * For this long after a successful probe of the store, a host may take over shards, ms. It is shorter than FAILING_MS,
- * so that no shard moves when the store is down for all hosts. By the time the first host gives its shards up, the last
- * successful probe of every other host is too old for a takeover.
+ * A host may take over shards only within this time after a successful probe of the store, ms.
+ *
+ * It is shorter than FAILING_MS, so that no shard moves when the store is down for all hosts: by the time the first
+ * host gives up its shards, no other host has a recent enough probe to take them.
  */
 const VERIFIED_MS = 500;
 
@@ -21,7 +22,7 @@ export class StoreHealth {
   readonly #clock: ShardClock;
   readonly #operation: () => Promise<void>;
   #workedMs = Number.NEGATIVE_INFINITY;
-  /** The outcome of the first probe of the present series. */
+  /** Set while probe() keeps retrying. Resolves with whether its first attempt succeeded. */
   #firstProbe: Promise<boolean> | undefined;
 
   constructor(port: StorePort, clock: ShardClock, operation: () => Promise<void>) {

@@ -1,4 +1,4 @@
-/** The default of `timeoutMs`. It is below the 5 s that a handoff waits for a running call. */
+/** The default timeout of a store operation. It is shorter than the 5 s that a handoff waits for a running call. */
 export const TIMEOUT_MS = 4000;
 /**
  * An operation that is still queued after this fraction of its timeout fails without being sent. Its caller then knows
@@ -8,7 +8,7 @@ export const SEND_WITHIN = 0.75;
 
 /** The state of one actor, as a store keeps it. */
 export interface StoredState {
-  /** The option `version` of the host that wrote it. */
+  /** The `version` option of the host that wrote this state. */
   readonly version: number;
   /** JSON text, to be returned unchanged. */
   readonly json: string;
@@ -46,7 +46,7 @@ export interface ActorStore {
 
 /** An actor's alarm, as a store keeps it. Times are whole ms since 1970. */
 export interface StoredAlarm {
-  /** The time that it was set to. */
+  /** The time for which the alarm was set. */
   readonly at: number;
   /** How often its handler has failed. */
   readonly failures: number;
@@ -67,7 +67,7 @@ export interface StoredActor extends StoredState {
 export interface NextAlarm extends Pick<StoredAlarm, 'dueAt'> {
   /** The key of its actor. */
   readonly key: string;
-  /** The shard that it was committed for. */
+  /** The shard under which the alarm was committed. */
   readonly shard: number;
 }
 

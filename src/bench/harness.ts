@@ -43,7 +43,7 @@ export interface BenchSuite {
 }
 
 export interface Timing {
-  /** Per operation, over all rounds. */
+  /** The median time per operation over all rounds, ns. */
   readonly medianNs: number;
   readonly p99Ns: number;
   readonly samples: number;

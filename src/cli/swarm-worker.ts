@@ -12,7 +12,7 @@ import { runTrial } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
 import type { SwarmInput } from './swarm.ts';
 
-/** The trial of each subject. */
+/** For each subject that can be tested, the function that runs one simulated trial. */
 export const TRIALS = {
   membership: runTrial,
   maps: runMapTrial,

@@ -51,7 +51,7 @@ export const CHANGE_KIND = {
   dead: 4,
   /** We were accused or impersonated. Our incarnation was raised, and our alive message must be sent. */
   refute: 5,
-  /** Another address claims a known name. */
+  /** An alive message uses the name of a known member, but with a different address. */
   conflict: 6,
   /** A dead or left row was removed. Its slot is free, and its nameId may be reused. */
   reap: 7,
@@ -86,11 +86,17 @@ export const MERGE_FLAG = {
   fastPath: 2,
 } as const;
 
-/** What the table and the addon's socket may handle without the engine: the bits of TABLE.fastPath. */
+/**
+ * The bits of TABLE.fastPath. Each lets the table and the addon's socket handle one kind of message by themselves,
+ * without calling the engine.
+ */
 export const FAST_PATH = {
-  /** Pings from which the engine would learn nothing. */
+  /** Pings that carry no new information for the engine. */
   pings: 1,
-  /** Updates that come from our slice leader (see sliceRank()), or directly from the member where they originate. */
+  /**
+   * `fromLeader`: updates forwarded by the leader of our slice (our group of members, see sliceRank()). `fromOrigin`:
+   * updates sent directly by the member where they originate.
+   */
   fromLeader: 2,
   fromOrigin: 4,
   /** With `fromLeader` or `fromOrigin`: also handle alive messages about members that the table does not know yet. */
@@ -241,12 +247,12 @@ export interface MemberTable extends Kernel {
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
   /**
-   * Merges the records of one datagram, and stops before the first one that needs a decision of the engine
-   * (js/fast-merge.ts). Returns true when all records were merged. If it returns false, pass the whole datagram to
-   * merge().
+   * The fast variant of merge() for the records of one datagram (js/fast-merge.ts). It stops before the first record
+   * that needs a decision of the engine. Returns true when all records were merged. If it returns false, pass the whole
+   * datagram to merge().
    *
-   * absorb() lists its changes only in the journal, and TABLE.unread counts them. The engine must handle these changes
-   * before it makes any other call.
+   * Its changes are listed only in the journal (the table's ring buffer of recent changes), not in OUT. TABLE.unread
+   * counts them. The engine must handle these changes before it makes any other call.
    */
   absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean;
 
@@ -388,8 +394,8 @@ export interface Digest extends Kernel {
   hashTable(table: MemberTable, rowsMax?: number): number;
 
   /**
-   * Divides the items into 2^bits ranges by the upper bits of their name half, and writes the sum of each
-   * range. At most rangeCapacity ranges. Returns 2^bits.
+   * Divides the items (row hashes) into 2^bits ranges by the upper bits of their name hash, and writes the sum of each
+   * range. 2^bits must not exceed rangeCapacity. Returns 2^bits.
    */
   rangeSums(bits: number): number;
 
@@ -401,16 +407,17 @@ export interface Digest extends Kernel {
   sketch(cells: number, out: Uint8Array, at: number): number;
 
   /**
-   * Compares the other node's sketch, `cells` cells in `source` at `at`, with ours. Lists the name halves of
-   * all differing items in `names`; a name may occur twice. Returns how many, or -1 when there are more
-   * differences than the sketch or the list can hold, or when the sketch is damaged.
+   * Compares the other node's sketch with ours. That sketch has `cells` cells, and starts at offset `at` of `source`.
+   * Writes the name hashes of all differing rows into the section `names`; a hash may occur twice.
+   *
+   * Returns the number of hashes. Returns -1 when the sketch is damaged, or when there are more differences than the
+   * sketch or the section can hold.
    */
   peel(cells: number, source: Uint8Array, at: number): number;
 
   /**
-   * Finds the rows for the first `count` entries of the section `names`, which are name halves of items. Writes the
-   * slots of all matching rows, dead ones included, into the section `slots` in ascending order. Returns the number of
-   * slots.
+   * Looks up rows by the name hashes in the first `count` entries of the section `names`. Writes the slots of all
+   * matching rows, dead ones included, into the section `slots` in ascending order. Returns the number of slots.
    *
    * The entries that match no row are moved to the front of `names`, without duplicates, and DIGEST.unmatched counts
    * them.
@@ -453,8 +460,9 @@ export interface Delta extends Kernel {
 }
 
 /**
- * Reads and hashes the records of a replicated map's message (docs/internals/wire.md §11). It has no state,
- * and so no arena. `fields` has a MAP_RECORD for each of `count` records, at most MAP_LIMIT.records.
+ * Decodes and hashes the records in a message of a replicated map (docs/internals/wire.md §11). This kernel has no
+ * state, and so no arena. Its methods write to `fields`, which holds one MAP_RECORD per record. `count` is at most
+ * MAP_LIMIT.records.
  */
 export interface MapRecords {
   /**
@@ -476,7 +484,7 @@ export interface Cipher {
   seal(box: Uint8Array, aad: Uint8Array): void;
   /** Decrypts the box's text into `plain`, which must be as long as that text. Returns false when the tag is wrong. */
   open(box: Uint8Array, aad: Uint8Array, plain: Uint8Array): boolean;
-  /** Frees its copy of the key. Do not use it afterwards. */
+  /** Frees the cipher's copy of the key. Do not use the cipher afterwards. */
   wipe(): void;
 }
 

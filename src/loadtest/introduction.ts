@@ -9,7 +9,7 @@ import { metaOfNode } from './zones.ts';
 /** Maximum number of bytes of one node state. */
 const STATE_BYTES = 192;
 
-/** What all nodes of a load test announce alike. */
+/** The announced fields that are the same for all nodes of a load test. */
 interface CommonState {
   readonly vsn: Uint8Array;
   readonly ext: number;

@@ -15,7 +15,10 @@ interface Line {
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
-/** Multiples of 1, 2 or 5 times a power of ten that cover the range in about `steps` steps of at least `stepMin`. */
+/**
+ * Returns axis ticks that cover [min, max] in about `steps` steps. The step is at least `stepMin`, and is 1, 2 or 5
+ * times a power of ten.
+ */
 export function roundTicks(min: number, max: number, steps: number, stepMin: number): number[] {
   const wanted = Math.max(stepMin, (max - min) / steps);
   const power = 10 ** Math.floor(Math.log10(wanted));

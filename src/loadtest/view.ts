@@ -3,11 +3,11 @@ import { TABLE } from '../kernels/layout.ts';
 import type { Sample } from './types.ts';
 
 /**
- * The values of a node's member table that a sample needs. They are cached here, because reading thousands of tables
- * for one sample would stall their thread.
+ * The values that the load test's periodic samples need from a node's member table. They are cached here, because
+ * reading thousands of tables for one sample would stall the nodes' thread.
  */
 export interface NodeView {
-  /** The members that it knows as alive or suspect. */
+  /** The number of members that the node lists as alive or suspect. */
   viewSize: number;
   digest: number;
 }

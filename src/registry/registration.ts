@@ -112,7 +112,9 @@ export class Registration implements AsyncDisposable {
     });
   }
 
-  /** @internal The key of the instance's record: `name:port`, plus the service's id if an agent has announced it. */
+  /**
+   * @internal The key of the instance's record: `name:port`, plus the service's id if an agent registered the instance.
+   */
   get key(): string {
     return keyOf(this.#record);
   }

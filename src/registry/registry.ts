@@ -22,7 +22,10 @@ import { Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** Options of `cluster.registry()`. */
 export interface RegistryOptions {
-  /** When to suspect this node's own network instead of the other members (docs/edge-cases.md). false = never. */
+  /**
+   * Settings for when many members seem to fail at once, which may mean that this node's own network has failed
+   * (docs/edge-cases.md). false turns this detection off.
+   */
   readonly massLoss?: MassLossOptions | false | undefined;
 }
 
@@ -269,7 +272,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   readonly lookup: Lookup;
 
-  /** @internal For the cluster: another member asks for the problem of an instance on this node. */
+  /** @internal For the cluster: answers another member's explain() with the problem text of one of our instances. */
   explainOwn(key: string): string {
     return this.#own.get(key)?.problem ?? 'this member does not run it any more';
   }
@@ -283,7 +286,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
       this.#guard?.noteLive(name, status === STATUS.suspect);
     } else if (status === STATUS.left) {
       this.#guard?.noteLeft(name);
-      // A member that has left may still finish its calls.
+      // Unlike #drop(), this does not abort the running calls to the member, because it may still finish them.
       this.#directory.removeMember(name);
     } else if (this.#guard) this.#guard.noteDead(member);
     else this.#drop(name);

@@ -6,7 +6,8 @@ import type { RegistryPort } from './port.ts';
 export class RemoteZones {
   readonly #host: Pick<RegistryPort, 'node' | 'members' | 'zoneOf'>;
   /**
-   * The names of those members. The set is empty while this node has no zone, and is replaced when its zone changes.
+   * The names of the living members in other zones. The set is empty while this node has no zone, and is replaced when
+   * this node's zone changes.
    */
   names = new Set<string>();
   #ownZone: string | undefined;

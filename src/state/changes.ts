@@ -74,8 +74,8 @@ export class MapChanges {
   }
 
   /**
-   * Notes a change of a set element. Each addition of an element creates a tag, and the element is removed when its
-   * last tag is removed.
+   * Notes a change of a set element. Each add() stores a separate record (a "tag") for the element, and the element
+   * leaves the set only when its last tag is removed.
    */
   #noteElement({ key, type, node, isLocal }: StoreChange): void {
     const [name, element] = [key.group.slice(), MapSet.elementIn(key.rest.slice()) as Uint8Array];

@@ -76,7 +76,7 @@ export class MapSet extends Part {
     checkLength('element', bytes.length, this.store.limits.keyBytes);
     const { writer, sequence } = this.store.nextWrite(SPACE.set);
     const key = recordKey(SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
-    // One tag is enough, so the new tag replaces the element's tags that we have seen.
+    // The new record replaces the element's earlier records (tags) that we have seen, since one keeps it in the set.
     this.store.write(key, NO_BYTES, 0, keysAt(this.store, this.#slotsOf(bytes)));
   }
 
@@ -113,7 +113,7 @@ export class MapSet extends Part {
     return this.values().length;
   }
 
-  /** @internal The element in a record's key. */
+  /** @internal Extracts the set element from the `rest` part of a record's key. */
   static elementIn(rest: Uint8Array): Uint8Array | undefined {
     return parseElement(rest)?.element;
   }
@@ -168,7 +168,7 @@ export class MultiRegister extends Part {
     return siblings.length > 0;
   }
 
-  /** @internal The value in a payload. */
+  /** @internal Extracts the register's value from a record's payload. */
   static valueIn(payload: Uint8Array): Uint8Array | undefined {
     return decodeSibling(payload)?.value;
   }
@@ -192,7 +192,7 @@ function keysAt(store: MapStore, slots: readonly number[]): Uint8Array[] {
   return slots.map((slot) => store.read(slot).key.slice());
 }
 
-/** All stored values of a register, in the same order on all nodes. They are views. */
+/** Returns all stored values of a register, in the same order on all nodes. Their bytes are views, not copies. */
 function siblingsOf(store: MapStore, name: Uint8Array): Sibling[] {
   const found: Sibling[] = [];
   for (const slot of store.versions(SPACE.register, name)) {
@@ -205,7 +205,7 @@ function siblingsOf(store: MapStore, name: Uint8Array): Sibling[] {
   );
 }
 
-/** The siblings that no other sibling has overwritten. */
+/** Filters a register's stored values ("siblings") down to those that no other one has overwritten. */
 function visible(siblings: readonly Sibling[]): Sibling[] {
   const seen = new Map<string, number>();
   for (const { vector } of siblings) {

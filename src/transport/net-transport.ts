@@ -51,7 +51,7 @@ export class NetTransport implements Transport {
   #streams: TcpEndpoint | undefined;
   #address: Address | undefined;
   #unrefed = false;
-  /** The heartbeat table that this transport runs itself. It is set only with node:dgram. */
+  /** The heartbeat table, if a JavaScript timer has to drive it. That is the case only with node:dgram. */
   #heartbeats: Heartbeats | undefined;
   #stopHeartbeats: (() => void) | undefined;
   #closing: Promise<void> | undefined;

@@ -50,8 +50,8 @@ const LATIN1_CHUNK = 8192;
 
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  // Collect the codes first. Appending single characters would make a V8 rope, which is flattened at its first use as a
-  // key.
+  // Collect the character codes, and convert them in one call. Appending single characters would build a V8 rope, which
+  // V8 would have to flatten when the string is first used as a key.
   const codes = new Array<number>(Math.max(0, Math.min(end - start, LATIN1_CHUNK)));
   for (let i = 0; i < codes.length; i++) codes[i] = bytes[start + i] as number;
   const text = String.fromCharCode(...codes);

@@ -18,7 +18,7 @@ import type { skipStructs } from './stream-body.ts';
 /** LZW-encodes `source` into `out`; returns the length, or -1 when it does not fit. */
 export type CompressFunction = (source: Uint8Array, out: Uint8Array) => number;
 
-/** Settings of sealing that packets and streams share. */
+/** The settings for wrapping a message (label, encryption, compression). Packets and streams share them. */
 export interface SealOptions {
   /** Encryption is on while the ring holds a key. The ring may change at any time. */
   readonly keyring: Keyring | undefined;
@@ -38,7 +38,7 @@ export interface SealOptions {
    * Another LZW encoder with the same output, such as that of the codec kernel. Default: the one in lzw.ts.
    */
   readonly compress?: CompressFunction;
-  /** Another LZW decoder, for streams. */
+  /** Replaces the default LZW decoder. Used for streams. */
   readonly decompress?: DecompressFunction;
   /** Another implementation of skipStructs(), which finds the end of a list of members on a stream. */
   readonly skipStructs?: typeof skipStructs;

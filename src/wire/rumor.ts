@@ -18,7 +18,7 @@ export const RUMOR_ID_BYTES = 8;
 export const RUMOR_ORIGIN_BYTES_MAX = 255;
 const HEADER_BYTES = 1 + RUMOR_ID_BYTES + 1;
 
-/** Length of the prefix for an origin name of this many bytes. */
+/** The number of bytes before a rumor's payload, given the length of its origin's name. */
 export function rumorPrefixBytes(originBytes: number): number {
   return HEADER_BYTES + originBytes;
 }

@@ -16,9 +16,9 @@ import type { StreamLimits } from './stream-limits.ts';
  */
 export interface OpenJob {
   readonly kind: 'open';
-  /** LZW bytes, or the message itself. */
+  /** The LZW-compressed message if `isCompressed` is set, and otherwise the plain message. */
   readonly data: Uint8Array;
-  /** An encrypted envelope, instead of `data`. */
+  /** Set when the message is still encrypted. It then replaces `data`. */
   readonly envelope?: Envelope | undefined;
   readonly isCompressed: boolean;
   readonly acceptor: boolean;
@@ -43,7 +43,7 @@ export type OpenOutcome =
   | { readonly message: Uint8Array }
   | { readonly code: number; readonly text: string; readonly answered: boolean };
 
-/** The functions that a job uses; by default those of lzw.ts and stream-body.ts. */
+/** The compression and parsing functions that a job uses. The defaults are those of lzw.ts and stream-body.ts. */
 export type Coders = Pick<SealOptions, 'compress' | 'decompress' | 'skipStructs'>;
 
 /** The coders of a codec kernel. */
@@ -86,7 +86,7 @@ export function openIfSmall(job: OpenJob, coders: Coders, bytesMax = LARGE_BYTES
   return inflated(job, plain, coders);
 }
 
-/** Opens a message, however long it takes. */
+/** Decrypts, decompresses and validates a message. Unlike openIfSmall(), it does not give up on a large one. */
 export function open(job: OpenJob, coders: Coders): OpenOutcome {
   if (job.envelope) {
     const inner = unseal(job, job.envelope);
@@ -96,7 +96,7 @@ export function open(job: OpenJob, coders: Coders): OpenOutcome {
   return inflated(job, inflate(job.data, job.limits.decompressedBytes, coders), coders);
 }
 
-/** Makes the compress message of `message`. */
+/** LZW-compresses `message`, and wraps the result in a message of type `compress`. */
 export function pack({ message }: PackJob, { compress = lzwCompress }: Coders): Uint8Array {
   const lzw = new Uint8Array(lzwBound(message.length));
   const length = compress(message, lzw);
@@ -105,7 +105,7 @@ export function pack({ message }: PackJob, { compress = lzwCompress }: Coders): 
   return out;
 }
 
-/** Removes the encryption. Returns the rest of the job, or the final outcome. */
+/** Decrypts the envelope. Returns a job for the remaining work on the plaintext, or an error outcome. */
 function unseal(job: OpenJob, { parts, keys, aad }: Envelope): OpenJob | OpenOutcome {
   const plain = decrypt(keys, parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts), aad);
   if (typeof plain === 'number')

@@ -9,7 +9,7 @@ import { describeCall, Refusal } from '../wire.ts';
  * committing its result take less time than this.
  */
 const OVERDUE_MS = 10_000;
-/** Operators see an alarm's failure until this long after its retry was due, ms. By then the retry has ended. */
+/** An alarm's failure stays in the stats until this long after its retry was due, ms. By then the retry has ended. */
 const RETRY_SHOWN_MS = 5000;
 
 /** What operators see of the alarms of one host. */

@@ -8,7 +8,7 @@ const ACCESS: Readonly<Record<Route['access'], string>> = {
   write: 'Needs a token, but over the unix socket none. From elsewhere only with --allow-remote-write.',
 };
 
-/** The OpenAPI document of all routes, itself included. */
+/** Returns `routes` plus a route that serves their OpenAPI document. The document describes that route too. */
 export function withOpenApi(routes: readonly Route[]): readonly Route[] {
   const all: Route[] = [
     ...routes,

@@ -5,7 +5,7 @@ import { HEADER_BYTES, type HttpLimits } from './limits.ts';
 import type { Channel, HttpRequest, HttpResponse, Route } from './port.ts';
 import { Router } from './router.ts';
 
-/** A request whose head was accepted. */
+/** A request that has been routed and authorized, and whose body may not have been read yet. */
 export interface Exchange {
   /** Runs the route. Never rejects. */
   run(body: Uint8Array, caller: Caller): Promise<HttpResponse>;

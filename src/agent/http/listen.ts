@@ -95,7 +95,10 @@ export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, '
   );
 }
 
-/** Rejects when only one address is allowed and another process already listens on it. */
+/**
+ * If `addresses` has exactly one entry, binds it briefly as a test, and rejects if that fails because it is in use, for
+ * example. Does nothing otherwise.
+ */
 export async function refuseTaken(addresses: ListenOptions['addresses']): Promise<void> {
   const [only] = addresses;
   if (!only || addresses.length > 1) return;

@@ -29,7 +29,10 @@ const TOPIC_STREAM_BYTES_MAX = MESSAGE_BYTES_MAX;
 
 const BROADCAST_FORMS = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };
 
-/** Returns the mode and the topic, which is not checked yet. Throws ERR_ARGUMENT_INVALID. */
+/**
+ * Parses the options of broadcast() into the mode and the topic. The caller must validate the topic. Throws
+ * ERR_ARGUMENT_INVALID.
+ */
 export function broadcastOptions(options: BroadcastOptions): [BroadcastMode, unknown] {
   const { ack, order = 'none', topic } = optionsArgument(options, BROADCAST_FORMS);
   if (order !== 'none' && order !== 'sender')
@@ -40,7 +43,7 @@ export function broadcastOptions(options: BroadcastOptions): [BroadcastMode, unk
 
 /** The result of a broadcast: how many members have received it. The sender is not counted. */
 export interface Delivery {
-  /** Members that have it. */
+  /** The number of members that have received the message. */
   readonly delivered: number;
   /** Members that did not answer. */
   readonly silent: number;

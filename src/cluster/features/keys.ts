@@ -39,8 +39,9 @@ export class ClusterKeys {
   }
 
   /**
-   * Does one step of rotate() at all members: accept another key, encrypt with it, or forget it. For `use` and
-   * `remove`, the fingerprint from survey() is enough. No member removes a key while any member still encrypts with it.
+   * Runs one step of a key rotation on all members: `add` makes them accept the key, `use` makes them encrypt with it,
+   * and `remove` makes them forget it. For `use` and `remove`, you can pass the key's fingerprint from survey() instead
+   * of the key. No member removes a key while any member still encrypts with it.
    */
   async change(
     step: 'add' | 'use' | 'remove',

@@ -11,7 +11,7 @@ import type { Bridge } from '../bridge/bridge.ts';
 import type { Member } from '../members/member.ts';
 import { Mailbox } from './mailbox.ts';
 
-/** How long a node that has left waits for the replies on its links, ms. */
+/** After this node has left the cluster, how long it waits for outstanding replies on its links, ms. */
 const GOODBYE_MS = 1000;
 
 /** What the links need from their Cluster. */
@@ -63,7 +63,7 @@ export class MemberCalls {
   }
 
   renewLeases(request: LeaseRequest): void {
-    // The call fails only when the node has stopped.
+    // Errors are ignored, because the call fails only when the node has stopped.
     if (!this.#isStopped)
       this.#port
         .bridge()

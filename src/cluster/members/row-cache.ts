@@ -3,9 +3,12 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from './member-row.ts';
 
-/** The overhead of one array of copies, in words. */
+/** The fixed memory overhead that is counted for each batch's array, in 32-bit words. */
 const ARRAY_WORDS = 128;
-/** Rows are compacted when the arrays that they keep alive exceed `times` x the rows' own size + `words`, in words. */
+/**
+ * The threshold for compaction. Rows are compacted when the arrays that they keep alive are larger than `times` * (size
+ * of the rows themselves) + `words`. Sizes are in 32-bit words.
+ */
 const HELD = { times: 3, words: 4096 } as const;
 
 /**
@@ -38,9 +41,10 @@ export class RowCache {
   }
 
   /**
-   * Caches the rows that `words` contains, as a sequence of row copies (ROW_COPY). If `events` is given, each copy
-   * describes a member event, and that event is appended to `events`. Such a copy is not cached if a newer version of
-   * its row was already read from the table.
+   * Caches a batch of rows. `words` holds them one after another, each in the ROW_COPY layout.
+   *
+   * If `events` is given, each row also stands for a member event, which is appended to `events`. A row is then cached
+   * only if the cache has no newer version of it.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
     this.#takeRows(words, bytesOfCopies(words), events);

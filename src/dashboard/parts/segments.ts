@@ -13,8 +13,8 @@ export interface Segment {
 /** Divides a service's bar into one segment per status, sized by the share of instances that have this status. */
 export function segmentsOf({ instances, passing, problems }: ServiceSummary): Segment[] {
   const counts = new Map<Segment['status'], number>(passing > 0 ? [['passing', passing]] : []);
-  // The agent lists only some of the instances with a problem. So weight each listed one, to make the counts add up to
-  // the number of all instances that do not pass.
+  // `problems` lists only some of the instances that are not passing. So each listed one is counted `weight` times,
+  // which scales the counts up to the real total.
   const weight = (instances - passing) / problems.length;
   for (const { status } of problems) counts.set(status, (counts.get(status) ?? 0) + weight);
   const shares = [...counts].map(([status, count]) => ({

@@ -22,8 +22,8 @@ export interface BroadcastQueueArenaOptions {
   /** Maximum number of packets that one fill() can make. */
   requestCapacity: number;
   /**
-   * Maximum number of tokens that one call can report. A token identifies a message that has left the queue. A value
-   * below capacity + inItemCapacity is raised to that sum, so that no token gets lost.
+   * Capacity of the `finished` list, in which a call reports the tokens (ids) of messages that have left the queue. It
+   * is raised to at least capacity + inItemCapacity, so that no token gets lost.
    */
   finishedCapacity: number;
   /** Bytes of the section in which the caller puts new messages. */

@@ -124,7 +124,7 @@ export class MemberOrder {
     const { sections, u32, u8 } = rows;
     const order = sections.orderOffset >>> 2;
     const self = rows.word(TABLE.selfSlot) - 1;
-    // The loop makes no call for members that stay, because there may be a hundred thousand.
+    // There may be a hundred thousand members, so the loop skips the live ones without any function call.
     for (let position = 0, { live } = rows; position < live; ) {
       const slot = u32[order + position] as number;
       const row = sections.rowsOffset + slot * ROW.stride;

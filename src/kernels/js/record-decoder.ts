@@ -14,10 +14,7 @@ import { MsgpackReader, STRUCT } from '../../wire/msgpack.ts';
 import { STATUS_UNKNOWN } from '../contract.ts';
 import { RECORD, RECORD_FLAG } from '../layout.ts';
 
-/**
- * Reads one msgpack body (protocol §4.2) into one record of the codec's arena.
- * `native/kernels/record_decoder.hpp` does the same: both fail at the same byte with the same code.
- */
+/** The ids of the fields that a message body can have. */
 
 const FIELD = {
   unknown: 0,
@@ -119,8 +116,15 @@ const U16_MAX = 0xffff;
 const U32_MAX = 0xffffffff;
 const VSN_BYTES = 6;
 
+/**
+ * Reads one msgpack body (protocol §4.2) into one record of the codec's arena.
+ * `native/kernels/record_decoder.hpp` does the same: both fail at the same byte with the same code.
+ */
 export class RecordDecoder {
-  /** Absolute end of the used scratch. Byte fields that were written as lists are unpacked there. */
+  /**
+   * The absolute offset at which the used part of the scratch area ends. Byte fields that arrive as msgpack arrays are
+   * unpacked into that area.
+   */
   scratchTop = 0;
   /** Where the last body ended. */
   pos = 0;
@@ -319,7 +323,10 @@ export class RecordDecoder {
   /** Offset of the bytes that takeBytes has found. Their length is reader.length. */
   private spanOffset = 0;
 
-  /** Reads a byte field. If it was written as a list, it is unpacked into scratch. */
+  /**
+   * Reads a byte field, and sets `spanOffset` to its bytes. If the field is encoded as a msgpack array, the bytes are
+   * first unpacked into the scratch area. Returns false on failure.
+   */
   private takeBytes(): boolean {
     const { reader } = this;
     const listed = this.isList(reader.pos, reader.end);
@@ -352,7 +359,10 @@ export class RecordDecoder {
     if (this.takeBytes()) this.setSpan(span, this.spanOffset, this.reader.length);
   }
 
-  /** Reads the usual form of names, addresses and short metadata. It is faster than the generic reader. */
+  /**
+   * A fast path for a msgpack fixstr (up to 31 bytes), the usual encoding of names, addresses and short metadata.
+   * Returns false, without consuming anything, for any other encoding.
+   */
   private takeShortRaw(span: number): boolean {
     const { reader } = this;
     const at = reader.pos;
@@ -397,8 +407,7 @@ export class RecordDecoder {
     if (!this.takeBytes()) return;
     const { length } = this.reader;
     this.u32[(record + RECORD.sourceIpOffset) >>> 2] = length === 0 ? 0 : this.spanOffset;
-    // The length field has one byte. No valid address has 255 bytes, so check() refuses every length that is clamped
-    // here.
+    // Clamp the length to fit its one-byte field. This is safe, because check() refuses an address of 255 bytes.
     this.u8[record + RECORD.sourceIpLength] = Math.min(length, 255);
   }
 

@@ -69,7 +69,10 @@ const TRANSFER_MS = 2000;
  * members. Requesting that part meanwhile would put a second copy on the same slow link.
  */
 export class Transfers {
-  /** For each sender's boot id, the last message that arrived from it on a stream. The most recent entry comes last. */
+  /**
+   * For each sender, by its boot id: the counter and arrival time of its last message that came over a stream. The most
+   * recent entry comes last.
+   */
   readonly #last = new BoundedMap<number, { readonly count: number; readonly atMs: number }>(SENDERS_MAX);
 
   note(nowMs: number, id: string): void {

@@ -54,7 +54,7 @@ export class Receiver {
   #requestCount = PROGRESS_ID;
   #progressMs = 0;
 
-  /** Without `queue` the program takes each event at once. */
+  /** `queue` is undefined when the program handles each event immediately, so that no space has to be reserved. */
   constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered: OrderedReceiver) {
     this.#ordered = ordered;
     this.#port = port;
@@ -72,7 +72,7 @@ export class Receiver {
     this.#ordered.tick(nowMs);
   }
 
-  /** Handles a new message, after it was forwarded. */
+  /** Handles a newly received message locally. `forwarder` has already passed it on to other members. */
   receive(nowMs: number, forwarder: Forwarder, message: TreeMessage): void {
     const { request } = forwarder;
     if (request !== undefined) this.#ask(nowMs, forwarder, request, message.origin);
@@ -144,7 +144,7 @@ export class Receiver {
   }
 
   #pass(id: string, origin: string, data: Uint8Array, isBatch: boolean): boolean {
-    // The program that sent a message gets no event for it.
+    // Our own message causes no event in our program, so it needs no space in the queue.
     const queue = origin === this.#port.self.name ? undefined : this.#queue;
     const hasCapacity = queue?.reserve(data) ?? true;
     const isPassed = isBatch

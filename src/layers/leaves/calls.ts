@@ -8,7 +8,7 @@ import { CORE, words } from './message.ts';
 
 /** Timeout of a request, ms. */
 const TIMEOUT_MS = 4000;
-/** Maximum number of our open requests, and also of other members' requests that we remember for deduplication. */
+/** Limits both our own pending requests, and the requests of other members that we remember for deduplication. */
 const CALLS_MAX = 4096;
 /** Longer requests go by stream. */
 const PACKET_BYTES_MAX = 1200;
@@ -18,7 +18,10 @@ type Done = (answer: Uint8Array | undefined) => void;
 /** Handles a request of another core member, and passes the answer to `done`, or undefined for no answer. */
 export type CallHandler = (nowMs: number, subject: number, fields: ByteReader, done: Done) => void;
 
-/** Requests between core members. Each is handled once, however often it arrives. */
+/**
+ * Requests between core members, the members through which leaf nodes use the cluster. Each request is handled once,
+ * however often it arrives.
+ */
 export class Calls {
   readonly #port: LayerPort;
   readonly #handle: CallHandler;
@@ -88,7 +91,10 @@ export class Calls {
     return this.#last;
   }
 
-  /** `request` is in the Asker's form: subject u8 | timeout u32 | fields. */
+  /**
+   * Sends a request on behalf of the Asker. `request` is laid out as subject u8 | timeout u32 | fields. The timeout is
+   * stripped before sending.
+   */
   #send(to: string, id: number, request: Uint8Array): boolean {
     const body = concatBytes([Uint8Array.of(CORE.ask), words(id), request.subarray(0, 1), request.subarray(5)]);
     const member = this.#port.find(to);

@@ -1,9 +1,9 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 
-/** Somebody's update about a member, and how old it is. */
+/** A report that a member was heard from, with the report's age. Members pass these on to each other. */
 export interface Observation {
   readonly member: MemberRef;
-  /** Time since the member itself was heard, ms. */
+  /** Time since some node last heard from the member directly, ms. */
   readonly ageMs: number;
 }
 

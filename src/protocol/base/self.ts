@@ -23,7 +23,10 @@ export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineCon
   return ring | (startedMs === 0 ? 0 : START_BIT);
 }
 
-/** Pause level in a member's capability flags, 0 to 3: a measure of the length of its process's occasional pauses. */
+/**
+ * Extracts the pause level from a member's capability flags. The level, 0 to 3, indicates how long the member's process
+ * occasionally pauses.
+ */
 export function pauseLevelOf(ext: number): number {
   return (ext & PAUSE_BITS) >>> EXT.pauseShift;
 }
@@ -103,7 +106,7 @@ export class Self {
     this.#set(bits, replicates ? bits : 0);
   }
 
-  /** Returns false when the level was the same before. */
+  /** Sets our pause level in the capability flags. Returns true if it changed. */
   setPauseLevel(level: number): boolean {
     if (level === this.pauseLevel) return false;
     this.#set(PAUSE_BITS, level << EXT.pauseShift);
@@ -125,7 +128,7 @@ export class Self {
     return encodePing(out, at, seqNo, node, this.ext, this.#source, digest);
   }
 
-  /** Encodes our alive message at an incarnation. `address` can be another one than ours. */
+  /** Encodes our alive message with the given incarnation. `address` overrides the address that it announces. */
   encodeAlive(out: Uint8Array, at: number, incarnation: number, address: Address = this.address): number {
     return encodeAlive(out, at, {
       incarnation,
@@ -141,7 +144,7 @@ export class Self {
   }
 }
 
-/** One bit for each layer. */
+/** Returns a bit set with the bit of each layer's id, plus the bits of the layers' optional abilities. */
 function layerBits(layers: readonly LayerSetup[]): number {
   return layers.reduce((bits, { kind }) => (bits | ((1 << kind.id) | (kind.abilities ?? 0))) >>> 0, 0);
 }

@@ -25,7 +25,7 @@ export interface MemberInfo {
   readonly extended: boolean;
   /** The member has opened a replicated map. */
   readonly replicates: boolean;
-  /** True when the member can read packed messages of replicated maps. */
+  /** True when the member can read compressed messages of replicated maps (EXT.packed). */
   readonly unpacks: boolean;
   /**
    * @internal True when the member needs to be sent each change only once, because its ring neighbours repair what it
@@ -50,7 +50,7 @@ export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
   | MemberEvent
-  /** Stands for the next `count` events in `config.memberLog`, which all have the same type. */
+  /** A placeholder for `count` member events of one type. Read them as the next entries of `config.memberLog`. */
   | { readonly type: 'logged'; readonly count: number }
   | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
   | {
@@ -74,7 +74,7 @@ export type GossipEvent =
       readonly layer: string;
       readonly from: string;
       readonly payload: Uint8Array;
-      /** @internal As in a 'message' event. */
+      /** @internal True when the payload is a batch of several messages (see splitBatch()). */
       readonly isBatch?: boolean;
     }
   /** A layer threw while it handled a message of this member. The message was dropped. */
@@ -142,7 +142,7 @@ export interface StreamRequest {
 export interface LinkMessage {
   readonly member: string;
   frame(): Uint8Array;
-  /** The rest of the frame. */
+  /** Bytes that continue the result of frame(). They are separate so that they need not be copied. */
   readonly tail: Uint8Array | undefined;
 }
 
@@ -153,7 +153,7 @@ export const STREAM_REFUSED = 'nobody listens there (ECONNREFUSED)';
 export interface WatchTarget {
   readonly name: string;
   readonly address: Address;
-  /** The first message, for sealStream(). The member answers it with an ack. */
+  /** The first message on the connection; pass it to sealStream() before writing. The member answers with an ack. */
   readonly hello: Uint8Array;
 }
 

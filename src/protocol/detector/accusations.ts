@@ -68,13 +68,14 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        // Check a reported death even if we already suspect the member, because our own suspicion may take long to
-        // expire. That happens if the member looked spoofed when the suspicion began (see UnverifiedMembers).
+        // Check a reported death even if we already suspect the member. Our own suspicion may take long to expire,
+        // because members that look spoofed (see UnverifiedMembers) get a long timeout.
         const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
         if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
       } else if (status === STATUS.dead) {
-        // Accept a dead declaration from another zone only when a known sender passes it on.
+        // The member is in another zone. Check its reported death only if the sender is a known member whose
+        // accusations we accept. Otherwise just notify the accused, so that it can refute.
         if (sender >= 0 && scope.believes(MESSAGE.dead, slot, sender))
           this.#check(slot, MESSAGE.dead, self.name, 'dead');
         else this.#checks.add(slot, number, undefined);
@@ -118,8 +119,8 @@ export class Accusations implements AccusationScreen {
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
-      // Drop an unconfirmed accusation if our own majority poll about this member is won. We will then soon send a
-      // confirmed declaration, which nobody has to check.
+      // Drop an unconfirmed accusation if we suspect the member too and have already won the majority poll (see POLL).
+      // We will soon send a confirmed dead declaration ourselves, which other members need not check.
       if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };

@@ -3,12 +3,15 @@ import type { Suspicion } from '../table/suspicion.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import type { CHECK, CRASH_PROBE, EventOf, RING_PROBE, StageOf, SUSPICION } from './transitions.ts';
 
-/** A suspicion with its poll. It exists exactly while the suspect's row has ROW_FLAG.suspicion. */
+/** A suspicion in progress. It exists exactly as long as the suspect's row has ROW_FLAG.suspicion. */
 export interface RunningSuspicion {
   readonly slot: number;
   readonly suspicion: Suspicion;
   stage: StageOf<typeof SUSPICION>;
-  /** The majority poll. Only our own suspicions of members on the ring have a poll. */
+  /**
+   * Tests whether we can reach a majority of the cluster. Set only if we raised the suspicion ourselves, and the
+   * suspect is on the ring.
+   */
   poll: MajorityPoll | undefined;
 }
 
@@ -19,8 +22,8 @@ export interface Accusation {
   readonly incarnation: number;
   stage: StageOf<typeof CHECK>;
   /**
-   * True when the accusation is a dead message that a live member has sent. Other accusations, such as those in the
-   * states and packets of returning members, are mostly wrong.
+   * True when the accusation is a dead message from a live member. Other accusations are mostly wrong, such as those
+   * from a member that was cut off and is now returning.
    */
   isCredible: boolean;
   /** Called when the accused does not answer. undefined when the accused only has to be notified. */

@@ -45,15 +45,15 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   ['direct', 'timeout', 'indirect'],
   // The system has reported an ICMP error, so no ack can come.
   ['direct', 'unreachable', 'indirect'],
-  // Our timer is late, so the ack probably is too. Indirect probes would cost 17 packets instead of 2, and the ring
-  // watches the member anyway.
+  // Our timer fired late, so the ack is probably just delayed too. Give up, because indirect probes would cost 17
+  // packets instead of 2, and the ring's heartbeats monitor the member anyway.
   ['direct', 'overload', 'inconclusive'],
   // The ack may be waiting unread in our socket. Defer only once, or an overloaded member would never decide.
   ['indirect', 'late timer', 'deferred'],
   ['deferred', 'silence', 'suspect'],
   ['indirect', 'silence', 'suspect'],
-  // Run a ring probe before suspecting. A suspicion on the ring leaves little time to refute, and three nacks are too
-  // few to show that nobody can reach the member.
+  // The indirect probers got no ack either. Run a RING_PROBE before suspecting the member: three nacks are too few to
+  // show that nobody can reach it, and a member on the ring gets little time to refute a suspicion.
   [ANY, 'nack', 'ring probe'],
   // No prober has sent even a nack, although other packets reach us. Our outgoing packets are probably being lost.
   [ANY, 'no nack', 'inconclusive'],
@@ -64,15 +64,17 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
 /** The probe of a successor whose heartbeat is missing (protocol §24.2). */
 export const RING_PROBE = new StateMachine('ring probe', [
   ['direct', 'timeout', 'indirect'],
-  // Our timer is late, so the ack probably is too. Asking others would add a dozen packets for a living member.
+  // Our timer fired late, so the ack is probably just delayed too. Wait longer, because indirect probes would spend a
+  // dozen packets on a member that is probably alive.
   ['direct', 'overload', 'deferred'],
   ['deferred', 'timeout', 'indirect'],
-  // Keep pinging before we suspect: a member that is only busy answers a little later, whereas a suspicion and its
-  // refutation would reach everybody.
+  // The indirect probers got no ack either. Keep pinging before we suspect the member: if it is only busy, it will
+  // answer soon, and we avoid sending a suspicion and its refutation to the whole cluster.
   ['indirect', 'nack', 'confirming'],
-  // The indirect probers may be busy or dead, or the fault may be ours (Lifeguard).
+  // No indirect prober has answered, so try again. They may be busy or dead, or the fault may be ours (Lifeguard).
   ['indirect', 'no nack', 'repeated'],
-  // There is no prober whose nack we could wait for: only members of the fast profile send their nacks in time.
+  // There is no indirect prober whose nack we could wait for, so suspect at once. Only probers of the fast profile
+  // count, because others send their nacks too late.
   ['indirect', 'no prober', 'suspect'],
   // Heartbeats still arrive, but an on-path attacker could be replaying them, so we ping the member over a stream.
   ['indirect', 'heartbeats', 'stream'],
@@ -81,7 +83,8 @@ export const RING_PROBE = new StateMachine('ring probe', [
   ['repeated', 'no nack', 'inconclusive'],
   ['repeated', 'heartbeats', 'stream'],
   ['confirming', 'silence', 'suspect'],
-  // The probe began in a cluster of two, which has no probers. A third member has joined since, but sent no nack.
+  // A rare case: the probe began in a cluster of two, without indirect probers. A third member has joined since and
+  // could act as one, but it has sent no nack.
   ['confirming', 'no nack', 'inconclusive'],
   ['confirming', 'heartbeats', 'stream'],
   ['confirming', 'indirect ack', 'alive'],
@@ -104,24 +107,27 @@ export const CRASH_PROBE = new StateMachine('crash probe', [
  * ourselves. Our own suspicion is verified at once, because it follows a failed probe.
  */
 export const SUSPICION = new StateMachine('suspicion', [
-  // An accuser that is cut off sees every member as failed, so we ping the suspect ourselves.
+  // The suspect has not answered our own ping. We check this because a cut-off accuser sees every member as failed.
   ['unverified', 'silence', 'verified'],
-  // The suspicion waits for our own check of the suspect.
+  // A timeout alone does not make the suspect dead: the suspicion waits until we have pinged the suspect ourselves.
   ['unverified', 'timeout', 'unverified'],
   // A suspect that runs memberlist is declared dead without a check, as memberlist does.
   ['unverified', 'plain timeout', 'dead'],
   // A prober has got an ack from the suspect. Only the suspect's own refutation can end a suspicion, so the stage stays
   // the same, and the prober passes the suspicion on to the suspect.
   ['verified', 'indirect ack', 'verified'],
-  // Refutations or votes may be unread, or on their way.
+  // The verdict is postponed, because a refutation or votes of the majority poll may still be unread or in transit.
   ['verified', 'deferral', 'verified'],
   ['unverified', 'deferral', 'unverified'],
   ['verified', 'timeout', 'dead'],
-  // The suspect has refuted it or left, or another member has declared it dead.
+  // The suspect has refuted the suspicion or has left, or another member has declared it dead.
   [ANY, 'update', 'closed'],
 ]);
 
-/** The majority poll. If the accuser wins it, others accept its dead declaration without a check (protocol §12.5). */
+/**
+ * The poll in which an accuser tests whether it can reach a majority of the cluster. If it can ('won'), other members
+ * accept its dead declaration without checking the accused themselves (protocol §12.5).
+ */
 export const POLL = new StateMachine('majority poll', [
   ['open', 'majority', 'won'],
   ['open', 'indirect ack', 'acked'],
@@ -133,7 +139,8 @@ export const POLL = new StateMachine('majority poll', [
 export const CHECK = new StateMachine('check', [
   ['queued', 'free place', 'pinging'],
   ['pinging', 'silence', 'applied'],
-  // Accusations that came together are checked by sample. Once one has proved wrong, each gets its own check.
+  // Accusations that arrive together share one check, which pings only a sample of the accused. If one of them answers,
+  // each of the other accusations is queued again for a check of its own.
   ['pinging', 'other ack', 'queued'],
   ['pinging', 'ack', 'alive'],
   [ANY, 'outdated', 'dropped'],

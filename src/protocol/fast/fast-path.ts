@@ -38,7 +38,7 @@ export class FastPath implements UrgentPath {
   readonly #twoHop: TwoHop;
   readonly #joins = new RecentCount();
   readonly #gone = new RecentCount();
-  /** State exchanges are already planned for the current join burst, so no more are planned until this time. */
+  /** Until this time, #planExchanges() does nothing, because it has already planned exchanges for this join burst. */
   #plannedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: FastPathParts) {
@@ -74,7 +74,10 @@ export class FastPath implements UrgentPath {
     return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message)) && toLeaders;
   }
 
-  /** Sends the messages of a layer on the two hops. The second hop goes only to members that have maps. */
+  /**
+   * Sends a layer's message in two hops: `firstHop` to the slice leaders (see SliceLeaders), and `secondHop` from a
+   * leader to those members of its slice that have replicated maps. See LayerPort.sendOnSlices().
+   */
   sendShared(nowMs: number, firstHop: Uint8Array | undefined, secondHop: Uint8Array): void {
     this.leaders.update();
     if (firstHop) this.#twoHop.add(nowMs, 'leaders', firstHop);
@@ -84,7 +87,8 @@ export class FastPath implements UrgentPath {
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
     const { joinBurst, scope, self } = this.#context;
-    // A zone's relay never skips a join: it must forward it to the other zones, even if others announce it in ours.
+    // Returning true would stop the join from being passed on. A zone's relay never does that: it must forward every
+    // join to the other zones, even if other members already announce it within the relay's zone.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;
     if (joinBurst.phase(nowMs) === BURST.none) return false;
     this.leaders.update();
@@ -97,7 +101,7 @@ export class FastPath implements UrgentPath {
 
   noteJoins(nowMs: number, count: number): void {
     this.#countJoins(nowMs, count);
-    // At a high rate of joins, busy members miss updates.
+    // At a high rate of joins, busy members miss updates, so plan state exchanges to catch up.
     if (this.#isJoinRateHigh(nowMs)) this.#planExchanges(nowMs);
   }
 
@@ -124,9 +128,9 @@ export class FastPath implements UrgentPath {
   }
 
   /**
-   * True during a mass failure, provided that the gossip queue is short. Deaths are then gossiped as well as sent
-   * through the slice leaders. The reason is that many leaders may be dead too, and RingRepair would be too slow to
-   * inform their slices.
+   * True when many members have just died and the gossip queue is short. Deaths are then gossiped, in addition to being
+   * sent through the slice leaders. Many leaders may be among the dead, and RingRepair alone would be too slow to
+   * inform the members that they serve.
    */
   #isMassFailure(nowMs: number): boolean {
     const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
@@ -143,7 +147,10 @@ export class FastPath implements UrgentPath {
     return config.urgentNews && this.#joins.isMany(nowMs, scope.memberCount, BURST_JOINS_MIN);
   }
 
-  /** Plans state exchanges for after the join burst, unless we expect a join list. A list plans its own exchanges. */
+  /**
+   * Plans state exchanges for after the join burst. Does nothing if we expect a list of the new members (see
+   * JoinLists), because receiving that list triggers exchanges of its own.
+   */
   #planExchanges(nowMs: number): void {
     if (nowMs < this.#plannedUntilMs || this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#plannedUntilMs = nowMs + COUNTED_MS;

@@ -21,11 +21,11 @@ import type { RecordView } from '../table/record-view.ts';
 export const INDIRECT_PROBES_MAX = 1024;
 /** Maximum number of connections that we try at the same time to confirm the crash of another member. */
 export const CRASH_STREAMS_MAX = 8;
-/** An indirect probe sends up to two packets: a nack, and an ack that comes later. */
+/** The most packets that we send back to the requester of an indirect probe: a nack, and then a late ack. */
 const PROBE_ANSWERS = 2;
 const PROBE_ANSWERS_BYTES = 36;
 
-/** A scratch buffer that all engines of a thread share. It is valid only during one call. */
+/** Scratch buffer for standingAck(), shared by all engines of a thread. The next call overwrites it. */
 const standing = new Uint8Array(PING_BYTES_MAX);
 
 /** A ping that we send on behalf of another member (protocol §5.5). */
@@ -149,9 +149,9 @@ export class Responder {
   }
 
   /**
-   * Encodes the standing ack, with which the addon's socket answers pings without the engine. It is the ack that
-   * answer() would send to a member of the fast profile, minus the sequence number. Returns an empty array when the
-   * payload can change over time.
+   * Encodes an ack template, with which the addon's socket answers pings without involving the engine. It is the ack
+   * that answer() would send to a member of the fast profile, minus the sequence number. Returns an empty array when no
+   * template is possible, because the ack's payload changes over time.
    */
   standingAck(nowMs: number): Uint8Array {
     const payload = this.#layers.standingAckPayload(nowMs);
@@ -161,9 +161,9 @@ export class Responder {
   }
 
   /**
-   * Tells a member that has pinged us that we list it as dead or left, so that it refutes. Either it does not know its
-   * status, or we have missed its refutation. Without this notice, only the next state exchange would revive it, up to
-   * a minute later.
+   * Called when a member that we list as dead or left pings us. Tells the member that status, so that it refutes.
+   * Either it has not heard of the status, or we have missed its refutation. Without this notice, only the next state
+   * exchange would revive it, up to a minute later.
    */
   #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
@@ -171,7 +171,8 @@ export class Responder {
   }
 
   /**
-   * The payload of our ack. Members with layers get the layers' payload, others what their programs expect.
+   * Returns the payload of our ack. Between two hearsay members, it comes from the layers. Any other member gets a
+   * payload in the form that its application expects.
    */
   #payload(nowMs: number, areBothExtended: boolean, slot: number): Uint8Array | undefined {
     if (areBothExtended) return this.#layers.ackPayload(nowMs);
@@ -209,7 +210,8 @@ export class Responder {
       const delayMs = indirectNackMs(this.#context, members.find(record.name));
       probe.nackToken = timers.schedule(nowMs + delayMs, TIMER.indirectNack, probe.seqNo);
     }
-    // Wait longer than memberlist does: a late ack is still useful while the requester may be waiting.
+    // Keep the probe open longer than memberlist does: a late ack is worth forwarding while the requester may still
+    // wait.
     const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
     probe.endToken = timers.schedule(nowMs + ttlMs, TIMER.indirectEnd, probe.seqNo);
     const outbox = this.#outbox;
@@ -303,7 +305,7 @@ export class Responder {
     this.#probes.delete(seqNo);
   }
 
-  /** Packets to this address do not arrive. Send the nack at once. */
+  /** Called when an address is reported unreachable. Sends the pending nacks of all probes of that address at once. */
   onUnreachable(address: Address): void {
     for (const probe of this.#probes.values()) {
       if (probe.nackToken !== 0 && sameEndpoint(probe.target, address)) this.sendNack(probe.seqNo);

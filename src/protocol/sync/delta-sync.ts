@@ -37,7 +37,10 @@ const ITEMS_MIN = 20;
 const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
-/** Rows in a block of a list of joins. The records of a larger block would not stay in the CPU cache. */
+/**
+ * Rows per block when we send a list of newly joined members. A larger block, once decoded into records, would not stay
+ * in the CPU cache.
+ */
 const LIST_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn, which takes 5 ms without the native addon. */
 const HASHED_ROWS = 16_384;
@@ -45,7 +48,10 @@ const HASHED_ROWS = 16_384;
 const STEP_ROWS = { first: 2048, most: 8192 } as const;
 /** The number of rows hashed per turn when names or metadata are long. Such rows take ten times as long. */
 const LONG_STEP_ROWS = 1024;
-/** An exchange that makes no progress while other exchanges take this many turns is assumed to have lost its stream. */
+/**
+ * The number of turns that other exchanges wait for an exchange that holds the digest kernel but makes no progress.
+ * After that, they assume that it has lost its stream, and take the kernel over.
+ */
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
@@ -64,8 +70,8 @@ export interface Announcement {
   readonly salt: number;
   readonly batch: Uint32Array;
   /**
-   * The first message of the exchanges that deliver this join list, by SYNC_VERSION. It holds a description of our
-   * table and the rows of the new members. Each is encoded when the first exchange in its version begins.
+   * The encoded first message of the exchanges that deliver this join list, one per SYNC_VERSION. It holds a summary of
+   * our table and the rows of the new members. It is encoded on first use, and reused for the other recipients.
    */
   readonly openings: Map<number, Uint8Array>;
 }
@@ -87,7 +93,7 @@ interface DigestUse {
   turnsLeft: number;
 }
 
-/** The engines of a thread share their digest. */
+/** The current user of each digest kernel. This is module state, because all engines of a thread share one kernel. */
 const uses = new WeakMap<Digest, DigestUse>();
 
 /**
@@ -195,7 +201,10 @@ export class DeltaSync {
     this.#distrusted.add(formatAddress(to));
   }
 
-  /** Encodes the join burst in these slots once, for all members that will receive it. */
+  /**
+   * Creates the announcement of the newly joined members in the slots `batch`. Pass it to exchange() for each
+   * recipient, so that the first message is encoded only once.
+   */
   announcement(batch: Uint32Array): Announcement {
     return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };
   }
@@ -209,7 +218,7 @@ export class DeltaSync {
       announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
   }
 
-  /** The table must have been hashed for this exchange. */
+  /** Builds the first message of an exchange. The table must already be hashed with this exchange's key and salt. */
   #open(conversation: Conversation, blocks: readonly Uint8Array[]): SyncMessage {
     const message = this.#message(1, conversation);
     if (blocks.length > 0) message.parts |= SYNC_PART.rows;
@@ -219,7 +228,9 @@ export class DeltaSync {
     return message;
   }
 
-  /** Handles a message of either side. `own` is the exchange when we opened it, else undefined. */
+  /**
+   * Handles a received message, in either role. `own` is set if we opened the exchange, and undefined if the peer did.
+   */
   *#receive(bytes: Uint8Array, own: Conversation | undefined): SlicedTask<ReplyStep> {
     const { config, kernels, stats, timers } = this.#context;
     const message = decodeSync(bytes, config.membersMax, kernels.sync.digest.nameCapacity);
@@ -254,7 +265,7 @@ export class DeltaSync {
     return { answer: this.#counted(yield* encodeSyncInTurns(answer)), expectsReply, problem: undefined };
   }
 
-  /** Makes the message of step 2. */
+  /** Builds step 2 of the exchange: the acceptor's answer to the initiator's first message. */
   *#answerOpening(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): SlicedTask<SyncMessage> {
     const { stats } = this.#context;
     yield* this.#hashInTurns(conversation);
@@ -269,9 +280,8 @@ export class DeltaSync {
     const found = this.#readSketch(theirs);
     if (found !== undefined) return yield* this.#differing(message, found, theirs.wants, merged);
     const estimate = this.#estimateOf(theirs);
-    // Test whether more than half of all members differ. `estimate` counts each differing member twice, once per side,
-    // so it is compared with the size of a whole table. A sketch for so many differences would cost about as much as
-    // the rows that it saves.
+    // `isTooMany`: more than half of the members differ, so a sketch would cost about as much as the rows that it
+    // saves. There is no division by 2, because `estimate` counts each differing member twice (once per side).
     const isTooMany = estimate > Math.max(message.items, theirs.items);
     const { digest } = this.#context.kernels.sync;
     if (theirs.cells === 0 || isTooMany || cellsFor(estimate) > digest.cellCapacity)
@@ -293,7 +303,7 @@ export class DeltaSync {
       return yield* found === undefined ? this.#allRows(hashed) : this.#differing(hashed, found, wants, merged);
     }
     const unheard = has(SYNC_PART.wantsAll) ? yield* this.#rows.unheard(merged.heard) : NO_WORDS;
-    // Yield first, because each step may go through a hundred thousand rows.
+    // With many rows, continue in a new turn, because each pass over them may cover a hundred thousand rows.
     if (unheard.length > HASHED_ROWS) yield;
     if (wants.length > 0) yield* this.#hashInTurns(conversation);
     const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
@@ -323,7 +333,10 @@ export class DeltaSync {
     return message;
   }
 
-  /** Slots of the first `found` names in the digest, and of the names that the peer asked for. */
+  /**
+   * Returns the slots of the rows to send: those of the `found` differing names that #readSketch() has left in the
+   * digest, and those of the names that the peer asked for (`wants`).
+   */
   #matching(found: number, wants: Uint32Array): Uint32Array {
     const { digest } = this.#context.kernels.sync;
     const names = Math.min(found + wants.length, digest.nameCapacity);
@@ -354,8 +367,8 @@ export class DeltaSync {
   }
 
   /**
-   * Estimates the number of differing items, based on how many range sums differ. Each differing member is an item on
-   * both sides.
+   * Estimates the number of differing items from how many hash ranges have different sums in the two tables. A member
+   * whose rows differ counts as two items, one per table.
    */
   #estimateOf(theirs: SyncMessage): number {
     const { digest } = this.#context.kernels.sync;
@@ -382,7 +395,8 @@ export class DeltaSync {
     message.cells = cells;
     message.sketch = sketch;
     message.rangeBits = RANGE_BITS;
-    // The range sums let the peer choose the size of a larger sketch, which it may send only in answer to step 1.
+    // Only step 1 carries the range sums. If the peer cannot decode our sketch, it uses them to size a larger sketch of
+    // its own, and that is allowed only in step 2.
     if (message.step !== 1) return;
     message.parts |= SYNC_PART.ranges;
     message.ranges = new Uint8Array(count);

@@ -17,18 +17,18 @@ import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
  * indicate a bulk change, which is on its way to everybody anyway.
  */
 const FEW_ROWS = 32;
-/** Rows per call of the kernel. */
+/** The number of rows that are merged into the member table in one kernel call. */
 const MERGE_ROWS = 64;
 /**
  * Maximum number of changes of the table in one turn. Each change causes an event and updates to pass on, which takes
  * about 16 microseconds without the native addon.
  */
 const TURN_CHANGES = 256;
-/** How much a row counts towards TURN_CHANGES when it has no consequences of its own. */
+/** Each merged row counts as this fraction of a change towards TURN_CHANGES, even if it changes nothing. */
 const ROW_CHANGES = 1 / 16;
-/** Slots that are looked at in one turn. */
+/** The number of slots that chosen() filters before it yields. */
 const TURN_SLOTS = 16_384;
-/** Bytes of blocks that are written in one turn. */
+/** encode() yields after it has written this many bytes of blocks. */
 const TURN_BYTES = 128 * 1024;
 /** Bytes reserved in a message for everything except the blocks of rows. */
 const OTHER_BYTES = 262_144;
@@ -85,15 +85,16 @@ export class SyncRows {
   }
 
   /**
-   * Merges blocks. Reads all of them before it applies anything. `from` is the slot of the sender, -1 when it
-   * is unknown.
+   * Merges blocks of rows into the member table. It validates all blocks before it applies any. `from` is the slot of
+   * the sender, or -1 when the sender is unknown.
    */
   *merge(blocks: readonly Uint8Array[], from: number): SlicedTask<MergedRows> {
     const better: number[] = [];
     const heard: number[] = [];
     const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
     if (problem === undefined) {
-      // A relay passes on all rows, because our zone may have no other source of updates about other zones.
+      // Rows of a bulk change are not passed on (see FEW_ROWS). A zone's relay is the exception: it passes on all rows,
+      // because its zone may have no other source of updates about other zones.
       const { joinBurst, scope, timers } = this.#context;
       const isBulk = (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched) && !scope.isRelay;
       const source = isBulk ? SOURCE.bulk : SOURCE.exchange;
@@ -208,9 +209,8 @@ export class SyncRows {
     const said = record.status;
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
-    // If the record says dead or left, we know nothing newer when we also list the member as gone. The same holds when
-    // we suspect it at the same incarnation, because merging a death from a push/pull turns it into exactly such a
-    // suspicion (protocol §7.6).
+    // For a record that says dead or left, our row is not newer in two cases: we also list the member as gone, or we
+    // suspect it at the same incarnation. That suspicion is just what merging such a death produces (protocol §7.6).
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
     const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);

@@ -7,7 +7,7 @@ export function packetsRead(codec: PacketCodec): number {
   return codec.u32[CODEC.packetsRead >>> 2] as number;
 }
 
-/** Parts of an unknown type that the last call has skipped. */
+/** The number of messages that the codec's last call skipped, such as those of unknown type inside a compound. */
 export function skippedParts(codec: PacketCodec): number {
   return codec.u32[CODEC.skippedParts >>> 2] as number;
 }
@@ -21,7 +21,10 @@ export function setInboxLength(codec: PacketCodec, length: number): void {
   codec.u32[CODEC.inboxTop >>> 2] = length;
 }
 
-/** Describes the datagram that was last appended to the inbox, `top` bytes from its start. */
+/**
+ * Writes the descriptor number `packet` for a datagram that was just appended to the inbox at offset `top`, and extends
+ * the inbox's length to include it.
+ */
 export function addPacket(codec: PacketCodec, packet: number, top: number, length: number): void {
   codec.u32[wordOf(codec, packet, PACKET.offset)] = codec.inboxOffset + top;
   codec.u32[wordOf(codec, packet, PACKET.length)] = length;

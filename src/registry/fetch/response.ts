@@ -20,7 +20,7 @@ export function afterBody({ body }: Response, listener: BodyListener): void {
   });
 }
 
-/** Sets `redirected`, also on its clones. */
+/** Makes `response.redirected` return true, on the response and on all its clones. */
 export function asRedirected(response: Response): Response {
   const clone = response.clone.bind(response);
   return Object.defineProperties(response, {

@@ -11,7 +11,7 @@ import type { Checker, Simulation } from '../simulation.ts';
  */
 export class IncarnationChecker implements Checker {
   readonly name = 'incarnations';
-  /** The last incarnation and status that an observer reported, by "observer process/member process". */
+  /** The last incarnation and status that each observing process has reported for each member. */
   readonly #last = new Map<string, { incarnation: number; isGone: boolean; goneMs: number }>();
   readonly #nodeOf: (member: string) => SimNode | undefined;
 

@@ -9,7 +9,7 @@ export const COST_US = { turn: 10, packet: 10, byte: 0.01, streamWrite: 100 } as
 /** The CPU cost of a datagram, µs. It is charged to both the sender and the receiver. */
 export const packetCostUs = ({ length }: Uint8Array): number => COST_US.packet + COST_US.byte * length;
 
-/** A delay that is just long enough for the steps that are due now to run first, ms. */
+/** A tiny delay, ms. A step scheduled with it runs right after all steps that are due now. */
 const AFTERWARDS_MS = 1e-6;
 
 /** A budget of CPU time that the nodes of a simulation share. */

@@ -23,12 +23,12 @@ export const ENTRIES_MAX = 128;
 
 /** The result of a turn in which we send nothing, because the other side has more to send first. */
 export const LISTEN: Turn = { reply: undefined, isDone: false, refused: undefined };
-/** This side has finished. */
+/** The result of a turn in which we finish the exchange without sending a reply. */
 const SILENT: Turn = { reply: undefined, isDone: true, refused: undefined };
 
 /**
- * The state that the exchanges of all strategies need: whose turn it is, how much fits into a message, and the
- * statistics.
+ * The bookkeeping of one anti-entropy exchange that is common to all reconciliation strategies: whose turn it is, how
+ * much fits into a message, and the statistics.
  */
 export class ExchangeState {
   readonly stats: ConversationStats = newStats();
@@ -46,7 +46,7 @@ export class ExchangeState {
     this.#window = Math.min(WINDOW_MAX, window ?? WINDOW_DEFAULT);
   }
 
-  /** True when our last message announced another one. */
+  /** True when our last message told the peer that we will send another one without waiting for its answer. */
   get isStreaming(): boolean {
     return this.#isStreaming;
   }
@@ -80,7 +80,10 @@ export class ExchangeState {
     return this.#step;
   }
 
-  /** Decides whether we send a further message right after the next one, without waiting for an answer in between. */
+  /**
+   * Call this before sending a message. Returns true if another message will follow it without waiting for an answer,
+   * which requires `isWanted` and room in the window.
+   */
   stream(isWanted: boolean): boolean {
     this.#isStreaming = isWanted && this.#row + 1 < this.#window;
     this.#row = this.#isStreaming ? this.#row + 1 : 0;
@@ -120,7 +123,7 @@ export function isSame(a: RangeSum, b: RangeSum): boolean {
   return a.count === b.count && a.low === b.low && a.high === b.high;
 }
 
-/** The sum of all records of a store. */
+/** Returns the count and the checksum of all records in a store. */
 export function rootOf(store: ReconcileStore): RangeSum {
   const root = { count: 0, low: 0, high: 0 };
   store.index.sum(0, 0, root);

@@ -40,14 +40,14 @@ export const BODY = {
 } as const;
 
 /**
- * Stands in for a BODY value, for rumors that are sent to every member once instead of being gossiped. It never appears
- * on the wire: such rumors travel as NOTE.records.
+ * A pseudo message kind, used internally alongside the BODY values. It marks rumors that are sent to every member once
+ * instead of being gossiped. It never appears on the wire: such rumors travel as NOTE.records.
  */
 export const RECORDS = 0xff;
 
 /**
- * The answer to a message about a map that is not open here. Returns undefined when the message is such an
- * answer itself.
+ * Returns the reply (BODY.unknown) to a message about a map that is not open on this node. Returns undefined if the
+ * message is itself such a reply.
  */
 export function unknownMap(message: Uint8Array): Uint8Array | undefined {
   return message[0] === BODY.unknown ? undefined : UNKNOWN_MAP;
@@ -55,7 +55,10 @@ export function unknownMap(message: Uint8Array): Uint8Array | undefined {
 
 export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
 
-/** True for a kind of message that the earliest releases would count as unreadable. */
+/**
+ * True for a message kind that the earliest releases do not know. Such a message is wrapped in a NOTE.map, because
+ * those releases would count it as unreadable.
+ */
 export function isLaterKind(kind: number): boolean {
   return kind > BODY.unknown;
 }

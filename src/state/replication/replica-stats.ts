@@ -20,7 +20,7 @@ export interface ReplicaStats {
   messagesRefused: number;
   /** @deprecated Always Number.MAX_SAFE_INTEGER: writes are not limited. */
   readonly writesAllowed: number;
-  /** @deprecated Writes of this node between the last two exchanges that it has opened. */
+  /** @deprecated The number of writes that this node made between its last two anti-entropy exchanges as initiator. */
   writesWanted: number;
 }
 

@@ -11,20 +11,23 @@ const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */
 const GRACE_INTERVALS = 40;
 /**
- * We delay collection for a failed member only while the number of tombstones is at most this share of the limit
- * `records`. Releases up to 0.3.0 count tombstones against that limit, and our delay could fill their maps. It affects
- * them because we delay by withholding our checksum, which stops all members from collecting.
+ * We delay collection for a failed member only while the number of tombstones is at most this share of
+ * `limits.records`.
+ *
+ * The cap protects members on releases up to 0.3.0, which count tombstones against that limit. Our delay stops all
+ * members from collecting, so it could fill their maps.
  */
 const AWAITED_SHARE = 0.1;
 /**
- * How long the dormant tombstone of an expired value is kept, as a multiple of `intervalMs`. It is never kept longer
- * than `retentionMs`.
+ * How long the tombstone of an expired value is still kept after collection (see DormantTombstones), as a multiple of
+ * `intervalMs`. It is never kept longer than `retentionMs`.
  */
 const EXPIRED_INTERVALS = 120;
 
 export interface CertificateOptions {
   /**
-   * How often nodes compare, ms. Use the same value on all nodes; different values cause additional rounds.
+   * How often nodes compare the checksums of their tombstones, ms. Use the same value on all nodes; different values
+   * cause additional rounds.
    */
   readonly intervalMs: number;
   /** Tombstones younger than this many ms are ignored, because they are still being spread. */
@@ -69,11 +72,11 @@ export class TombstoneCollector {
   readonly #options: CertificateOptions;
   #published: Horizon | undefined;
   #live: readonly string[] = [];
-  /** When our time last jumped. */
+  /** When the clock last jumped (see timeStepped()). */
   #steppedMs = Number.NEGATIVE_INFINITY;
   /** For each failed member that had the map, the time of its failure. The earliest comes first. */
   readonly #failedMs = new Map<string, number>();
-  /** Members whose sum was missing or different at the last check. */
+  /** The members whose tombstone checksum was missing, or differed from ours, at the last tick(). */
   missing: readonly string[] = [];
 
   constructor(store: MapStore, options: CertificateOptions) {
@@ -93,7 +96,10 @@ export class TombstoneCollector {
     this.#steppedMs = nowMs;
   }
 
-  /** Publishes our sum and compares. `live` are the other live members that may have the map. */
+  /**
+   * Publishes the checksum of our tombstones, and collects them if the checksums of all members in `live` match ours.
+   * `live` lists the other live members that may have the map.
+   */
   tick(nowMs: number, live: readonly string[]): void {
     const { intervalMs, settleMs, retentionMs } = this.#options;
     const store = this.#store;
@@ -104,7 +110,8 @@ export class TombstoneCollector {
     const graceMs = GRACE_INTERVALS * intervalMs;
     if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
     for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
-    // Wait for the failed members by publishing nothing. Without our sum, no other member collects either.
+    // Delay collection until the failed members return or their grace period ends. We do so by not publishing our
+    // checksum, without which no other member collects either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
@@ -112,8 +119,8 @@ export class TombstoneCollector {
     this.#publish({ untilMs, sum });
     if (sum.count === 0) return;
     const missing: string[] = [];
-    // Each member has published its sum up to some time. Calculate ours up to that same time, because the members'
-    // clocks may disagree about which interval is the current one.
+    // Each member's checksum covers the tombstones up to its own `untilMs`, which may differ from ours because clocks
+    // differ. So compute our checksum for each such time, and cache it in `sums`.
     const sums = new Map([[untilMs, sum]]);
     let commonMs = untilMs;
     for (const name of live) {

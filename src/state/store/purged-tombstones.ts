@@ -1,17 +1,18 @@
 import { mixBits } from '../../util/hash.ts';
 import type { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 
-/** The number of buckets ("places") for keys, as a power of two. */
+/** Keys are hashed into 2^PLACE_BITS buckets, which this file calls "places". */
 const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
 
 /**
- * Remembers the deletion times of keys whose tombstones have been collected. We tell a member that its record was
- * deleted only if this table confirms a deletion. Coverage alone (the writes that we have seen, reconcile/port.ts) is
- * not enough: by reporting false coverage to us, a malicious member could make us tell others to delete live records.
+ * Remembers when keys were deleted, after their tombstones have been collected.
  *
- * To keep the table small, all keys in one hash bucket share one time. That is precise enough, because the table is
- * only a second check, for writes that this node covers.
+ * If a member has a record that we have seen (our "coverage", reconcile/port.ts) but no longer hold, we conclude that
+ * the record was deleted. We tell the member so only if this table confirms a deletion. Otherwise a malicious member
+ * could report false coverage to us, and so make us tell others to delete live records.
+ *
+ * To keep the table small, all keys in one hash bucket share one time. That is precise enough for a second check.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);
@@ -38,13 +39,13 @@ export class PurgedTombstones {
     return sum >>> 0;
   }
 
-  /** The places with their times. */
+  /** Yields each used bucket ("place") with its latest deletion time, in bucket order. */
   *[Symbol.iterator](): IterableIterator<[place: number, timeMs: number]> {
     const deletedMs = this.#deletedMs;
     for (const place of Uint16Array.from(this.#places).sort()) yield [place, deletedMs[place] as number];
   }
 
-  /** Adds the deletion history of a snapshot or of another member. Invalid places are ignored. */
+  /** Merges the deletion times from a snapshot or from another member. Bucket numbers out of range are ignored. */
   restore(purged: Iterable<readonly [place: number, timeMs: number]>): void {
     for (const [place, timeMs] of purged) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
   }
