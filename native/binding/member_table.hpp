@@ -32,7 +32,8 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return number(info, kernel_.merge(now_ms, view, first, count, flags));
   }
 
-  /// (nowMs: f64, codec, first, count as for merge, ip: Uint8Array, port: u32) -> 1 when all records are done, else 0.
+  /// (nowMs: f64, codec: Uint8Array, first: u32, count: u32, ip: Uint8Array, port: u32) -> 1 when all records were
+  /// merged, else 0.
   Napi::Value absorb(const Napi::CallbackInfo& info) {
     Args args(info);
     const double now_ms = args.f64(0, "nowMs");
@@ -43,7 +44,7 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return number(info, kernel_.absorb(now_ms, view, first, count, ip, port));
   }
 
-  /// (nowMs: f64, slot: i32, kind: u32, incarnation: u32, evidence: u32) -> number of changes listed.
+  /// (nowMs: f64, slot: i32, kind: u32, incarnation: u32, evidence: u32) -> number of resulting table changes.
   Napi::Value accuse(const Napi::CallbackInfo& info) {
     Args args(info);
     const double now_ms = args.f64(0, "nowMs");
@@ -74,7 +75,7 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return info.Env().Undefined();
   }
 
-  /// (slot: i32, ext: u32, nowMs: f64) -> 1 if a change was listed, else 0.
+  /// (slot: i32, ext: u32, nowMs: f64) -> 1 if the table has reported a change, else 0.
   Napi::Value note_ext(const Napi::CallbackInfo& info) {
     Args args(info);
     const int32_t slot = args.i32(0, "slot");

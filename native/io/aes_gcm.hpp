@@ -68,7 +68,7 @@ class AesGcm {
     }
   }
 
-  /// Encrypts the text of a box in place, and writes its tag.
+  /// Encrypts in place. `box` holds nonce | text | tag: the text is replaced by its ciphertext, and the tag is written.
   bool seal(std::span<uint8_t> box, std::span<const uint8_t> aad) {
     if (box.size() < kNonceBytes + kTagBytes) return false;
     uint8_t* tag = box.last(kTagBytes).data();
@@ -77,11 +77,11 @@ class AesGcm {
            failed();
   }
 
-  /// Decrypts the text of a box into `plain`, which must be exactly as long as the text. If it returns false, the
-  /// content of `plain` must not be used.
+  /// Decrypts `box` (nonce | ciphertext | tag) into `plain`, which must be exactly as long as the ciphertext. If it
+  /// returns false, the content of `plain` must not be used.
   bool open(std::span<const uint8_t> box, std::span<const uint8_t> aad, std::span<uint8_t> plain) {
     if (box.size() != kNonceBytes + plain.size() + kTagBytes) return false;
-    // OpenSSL only reads it.
+    // The const_cast is safe, because OpenSSL only reads the tag.
     auto* tag = const_cast<uint8_t*>(box.last(kTagBytes).data());
     return (run(box, aad, plain.data(), kOpen) && EVP_CIPHER_CTX_ctrl(contexts_[kOpen], kSetTag, kTagBytes, tag) == 1 &&
             finish(kOpen)) ||

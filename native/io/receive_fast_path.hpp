@@ -23,7 +23,7 @@ namespace hearsay::io {
 enum class Outcome {
   passed_on,
   finished,
-  /// Finished, and the engine has to act on it.
+  /// Handled here, but the engine must still act on the result.
   has_updates,
 };
 
@@ -43,7 +43,7 @@ class ReceiveFastPath {
   ReceiveFastPath(const ReceiveFastPath&) = delete;
   ReceiveFastPath& operator=(const ReceiveFastPath&) = delete;
 
-  /// The table must live longer than its use here.
+  /// Sets the member table of the node in `row`. The table is not owned, and must stay alive while it is set.
   void use_table(uint32_t row, kernels::MemberTable* table) {
     if (row >= tables_.size()) tables_.resize(row + 1);
     tables_[row] = table;
@@ -62,7 +62,7 @@ class ReceiveFastPath {
     is_sealed_as_known_ = true;
   }
 
-  /// Nothing is finished until the next use_seal().
+  /// Disables the fast path until the next use_seal(). Until then, all datagrams are passed on to JavaScript.
   void forget_seal() { is_sealed_as_known_ = false; }
 
   /// Returns the plaintext of this datagram if it is the one that was decrypted last, and an empty span otherwise.
@@ -71,8 +71,8 @@ class ReceiveFastPath {
     return {arena_ + kInbox, bytes.size() - header_.size() - kEnvelopeBytes};
   }
 
-  /// Tries to handle a datagram for the member of `row`. If it is a ping, `send` is called with the ack. With
-  /// `pings_only`, datagrams that carry updates are passed on instead of being merged.
+  /// Tries to handle a datagram that was sent to the local node in `row`. For a ping, it calls `send` with the ack.
+  /// With `pings_only`, datagrams that carry updates are passed on to JavaScript instead of being merged.
   template <typename Send>
   Outcome take(kernels::HeartbeatTable& heartbeat_table, uint32_t row, double now_ms, const kernels::Datagram& datagram,
                bool pings_only, Send&& send) {

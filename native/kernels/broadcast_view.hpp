@@ -12,10 +12,10 @@
 
 namespace hearsay::kernels {
 
-/// Bytes that a compound adds for each message.
+/// The overhead of each message in a compound packet (its length field), bytes.
 inline constexpr uint32_t kPartOverhead = 2;
 
-/// Words of one entry.
+/// A view of one queue entry, with accessors for its 32-bit words.
 struct QueueEntry {
   static constexpr uint32_t kWords = layout::queue_entry::stride / 4;
   static constexpr uint8_t kQueued = 1;
@@ -30,7 +30,7 @@ struct QueueEntry {
   uint32_t& length() const { return words[layout::queue_entry::length / 4]; }
   uint32_t& transmits() const { return words[layout::queue_entry::transmits / 4]; }
   uint32_t& token() const { return words[layout::queue_entry::token / 4]; }
-  /// Prefix, lane and state.
+  /// The word that packs prefix(), lane() and state().
   uint32_t& facts() const { return words[layout::queue_entry::prefix / 4]; }
   uint32_t& next() const { return words[layout::queue_entry::next / 4]; }
   uint32_t& previous() const { return words[layout::queue_entry::previous / 4]; }
@@ -72,7 +72,8 @@ struct QueueView {
   uint32_t in = 0;
   uint32_t out = 0;
 
-  /// Reads the sizes and calculates the sections. Returns false when they do not fill the arena exactly.
+  /// Reads the capacities from the arena's header and computes the section offsets. Returns false when the sections do
+  /// not add up to the arena's length.
   bool attach(uint8_t* data, size_t size) {
     using layout::align8;
     if (size < layout::queue::requestsOffset) return false;

@@ -101,7 +101,8 @@ class Digest {
     return static_cast<int32_t>(live);
   }
 
-  /// 2^bits is at most range_capacity().
+  /// Divides the row hashes into 2^bits ranges by the upper bits of their name hash, and writes the sum of each range
+  /// to ranges_. Returns 2^bits, which must not exceed range_capacity().
   uint32_t range_sums(uint32_t bits) {
     const uint32_t count = 1u << bits;
     std::memset(ranges_, 0, std::size_t{count} * 8);

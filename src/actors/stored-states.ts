@@ -91,8 +91,8 @@ class Batch {
   readonly changes = new Map<string, StoredActor | undefined>();
   characters = 0;
   /**
-   * The time after which this batch fails instead of being sent: the latest `sendByMs` of its writes. It is set only if
-   * the batch was queued behind a full batch.
+   * The deadline for sending this batch, after which it fails: the latest `sendByMs` of its writes. A batch has a
+   * deadline only if it was queued behind a full batch.
    */
   sendByMs: number | undefined;
   resolve!: () => void;
@@ -112,8 +112,8 @@ interface Failure {
 }
 
 /**
- * The cached states under one fencing token, valid until another host acquires the shard. One commit runs at a time,
- * and later calls share the next commit.
+ * Caches and commits the states of a shard under one fencing token, until another host acquires the shard. Only one
+ * commit runs at a time. Calls that arrive meanwhile are batched into the next commit.
  */
 class FencedSession implements Session {
   readonly acquiredMs: number;

@@ -47,7 +47,7 @@ export class OwnState {
     this.#pace = pace;
   }
 
-  /** Passes our state to `done`, sealed as a request of ours. */
+  /** Encodes our state as a stream request, and passes the bytes to `done`, ready to be written. */
   request(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
     this.#make(state, (made) => {
       if (made instanceof Error) done(made);

@@ -81,7 +81,10 @@ export class GossipEngine {
 
   // Events from outside
 
-  /** Call this before start() when `config.heartbeats` is not set. Without an offload no heartbeat is sent. */
+  /**
+   * Sets the component that sends and receives heartbeats. Without one, no heartbeat is sent. Call this before start(),
+   * unless `config.heartbeats` is set.
+   */
   useKeeper(offload: HeartbeatOffload): void {
     this.#parts.ring.heartbeats.offload = offload;
   }
@@ -148,9 +151,11 @@ export class GossipEngine {
   }
 
   /**
-   * Handles a message from a stream that the other side opened, without its outer layers. Write the answer if
-   * there is one. Then read one more message if the answer says so (it may never come), or close. A large
-   * state is merged in several turns, so do not change `message` afterwards. `local` is our side of the stream.
+   * Handles a message on a stream that the other side opened. `message` is already decrypted and decompressed. Do not
+   * change it afterwards, because a large state is merged over several turns. `local` is our end of the stream.
+   *
+   * The result tells the driver what to write, if anything, and whether to close or to wait for one more message, which
+   * may never come.
    */
   handleStream(nowMs: number, from: Address, message: Uint8Array, mayDefer = false, local?: Address): StreamAnswer {
     this.#advance(nowMs);
@@ -159,16 +164,16 @@ export class GossipEngine {
   }
 
   /**
-   * Reports that a stream exchange succeeded. `message` is the answer without its outer layers (do not change
-   * it afterwards), or empty when no answer was expected. Write what this returns, if anything. Then read one
-   * more message for the same exchange, or close, as the result says.
+   * Reports that a stream exchange succeeded. `message` is the decrypted and decompressed answer, or empty if none was
+   * expected. Do not change it afterwards. The result tells the driver what to write, if anything, and whether to close
+   * or to read one more message for the same exchange.
    */
   handleStreamReply(nowMs: number, id: number, message: Uint8Array, mayDefer = false): StreamAnswer {
     this.#advance(nowMs);
     return answerOf(this.#parts.streams.reply(id, message), mayDefer, (laterMs) => this.#advance(laterMs));
   }
 
-  /** @internal Handles the message of a layer that has arrived on this member's link. Do not change it later. */
+  /** @internal Handles a layer's message that has arrived on the link to `member`. Do not change `frame` afterwards. */
   handleLayerFrame(nowMs: number, member: string, from: Address, frame: Uint8Array): void {
     this.#advance(nowMs);
     const message = openLayerFrame(frame, this.#parts.streamSeal.options);
@@ -202,7 +207,7 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** Called when the heartbeat offload missed a heartbeat that was due at `dueMs`, or was not running then. */
+  /** Reports that no heartbeat had arrived by `dueMs`, or that the heartbeat offload was not running at that time. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
@@ -234,15 +239,15 @@ export class GossipEngine {
   }
 
   /**
-   * Announces our leave. The request is done when the update was sent often enough, or when there are no other members.
-   * Then stop driving the engine.
+   * Announces our leave, and returns a request id. Its 'done' event comes when the update has been gossiped often
+   * enough, or at once if there are no other members. Stop driving the engine after that event.
    */
   leave(nowMs: number): number {
     this.#advance(nowMs);
     return this.#parts.commands.leave(nowMs);
   }
 
-  /** Changes our metadata. The request is done as with leave(). Throws ERR_META_TOO_LARGE. */
+  /** Changes our metadata. The 'done' event comes once the update has been gossiped. Throws ERR_META_TOO_LARGE. */
   setMeta(nowMs: number, meta: Uint8Array): number {
     this.#advance(nowMs);
     // Our own alive message will overwrite the inbox of the codec, so handle the collected datagrams first.
@@ -302,7 +307,7 @@ export class GossipEngine {
     return this.#parts.commands.probe(name);
   }
 
-  /** Exchanges state with a member now, as a delta exchange if both can. Throws ERR_MEMBER_UNKNOWN. */
+  /** Exchanges state with a member now; only the differences, if both sides support that. Throws ERR_MEMBER_UNKNOWN. */
   exchange(nowMs: number, name: string): number {
     this.#advance(nowMs);
     return this.#parts.commands.exchange(nowMs, name);
@@ -350,12 +355,12 @@ export class GossipEngine {
     return transmit;
   }
 
-  /** The next stream exchange. With `mayDefer`, the driver gets a job for compressing a large message itself. */
+  /** The next stream exchange to start. With `mayDefer`, compressing a large message is left to the driver. */
   pollStream(mayDefer = false): StreamRequest | undefined {
     return this.#parts.streams.poll(mayDefer);
   }
 
-  /** Returns a draft that encodes our state over several turns, for a push/pull request or answer. */
+  /** Returns an incremental encoder of our state for a push/pull request or answer. It works over several turns. */
   draftState(state: WantedState): StateDraft {
     return this.#parts.pushPull.draft(state);
   }
@@ -375,7 +380,10 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
-  /** Until this time, other members wait for our timers. A driver of many engines serves such an engine first. */
+  /**
+   * The due time of our last timer that other members depend on. Until then, a driver of many engines should give this
+   * engine priority.
+   */
   get urgentUntilMs(): number {
     return this.#parts.timers.urgentUntilMs;
   }
@@ -395,7 +403,8 @@ export class GossipEngine {
 
   /** The next event. */
   pollEvent(): GossipEvent | undefined {
-    // Queue the staged updates first. They may replace broadcasts, whose 'done' events then come in this turn.
+    // Flush the pending updates into the queue first. They may supersede queued broadcasts, and the 'done' events of
+    // those broadcasts should be returned in this turn.
     this.#parts.queue.flush();
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {
@@ -482,7 +491,7 @@ export class GossipEngine {
     return this.#parts.members.count;
   }
 
-  /** The member with the longest round trip, if that has stayed too long for the timeouts of the fast profile. */
+  /** The farthest member, if its round trip is persistently too long for the timeouts of the fast profile. */
   get distantMember(): { readonly name: string; readonly roundTripMs: number } | undefined {
     return this.#parts.context.farthest.lasting;
   }
@@ -492,21 +501,18 @@ export class GossipEngine {
     return this.#parts.awareness.score;
   }
 
-  /** How much longer the others wait for this member, because its process was paused lately, ms. */
+  /** The extra time that other members give us to answer, because our process has recently been paused, ms. */
   get pauseAllowanceMs(): number {
     return PAUSE_ALLOWANCES_MS[this.#parts.self.pauseLevel] as number;
   }
 
-  /**
-   * Messages that wait to be gossiped, for the first time or again: membership updates, and broadcasts of
-   * programs.
-   */
+  /** The number of queued gossip messages: membership updates (`news`), and broadcasts of programs. */
   get queued(): { news: number; broadcasts: number } {
     const { queue } = this.#parts.kernels;
     return { news: queueCounter(queue, 'updates'), broadcasts: queueCounter(queue, 'broadcasts') };
   }
 
-  /** The running suspicion of a member: its confirmations and its end. */
+  /** The current suspicion of a member, with its confirmations and deadline; undefined when there is none. */
   suspicion(name: string): Readonly<Suspicion> | undefined {
     return this.#parts.membership.suspicions.get(this.#parts.members.find(bytesOf(name)));
   }
@@ -542,20 +548,14 @@ export class GossipEngine {
     this.#parts.context.zoneTraffic?.count(to, sent, received);
   }
 
-  /**
-   * Counts a stream that the reader refused, under its reason (REJECT). `from` is the address of the other
-   * side.
-   */
+  /** Counts a stream that the reader refused, under its reason (REJECT). `from` is the address of the other side. */
   noteStreamError(code: number, from?: Address): void {
     this.#parts.stats.streamsRejected++;
     countReject(this.#parts.stats, code);
     if (from) this.#parts.rejectedFrom[Math.abs(code)] = from;
   }
 
-  /**
-   * Sender of the last packet or stream that was rejected for this reason. For a stream the port has no
-   * meaning.
-   */
+  /** Sender of the last packet or stream that was rejected for this reason. For a stream the port has no meaning. */
   rejectedFrom(code: number): Address | undefined {
     return this.#parts.rejectedFrom[code];
   }
@@ -576,7 +576,10 @@ export class GossipEngine {
     return { bytes, more: answer[0] === MESSAGE.sync };
   }
 
-  /** Updates the standing ack (see #ackExt). While updates are queued there is none: it cannot piggyback them. */
+  /**
+   * Gives the heartbeat offload a pre-encoded ack, with which it answers pings on its own. The ack is withdrawn while
+   * updates are queued, because it cannot piggyback them.
+   */
   #offerAck(): void {
     const { layers, queue, responder, ring, self, timers } = this.#parts;
     const ext = queue.isEmpty ? self.ext : 0;

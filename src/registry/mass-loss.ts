@@ -7,7 +7,7 @@ import { IsolationCheck } from './isolation.ts';
 export interface MassLossOptions {
   /** Share of the members that must disappear, 0 to 1. Default 0.5: more than half of them. */
   readonly share?: number | undefined;
-  /** Time in which they must disappear, ms. Default 60,000. */
+  /** The time window in which that share of the members must disappear, ms. Default 60,000. */
   readonly withinMs?: number | undefined;
   /** How long the instances of these members stay in rotation, ms. Default 60,000. */
   readonly keepMs?: number | undefined;
@@ -18,8 +18,8 @@ export interface MassLossOptions {
  */
 const MEMBERS_MIN = 10;
 /**
- * When many lost members run the same service, that service may have failed and not our network. We then suspect our
- * network only if at least this many members without that service are lost too (see #isOneService()).
+ * When many lost members run the same service, the cause may be that service rather than our network. To suspect our
+ * network, we then require at least this many lost members that do not run the service (see #isOneService()).
  */
 const OTHERS_MIN = 3;
 
@@ -82,7 +82,7 @@ export class MassLossGuard {
     });
   }
 
-  /** A member is alive, or suspected. */
+  /** Records that a member is alive or suspected. A suspicion may start a check of our own connectivity. */
   noteLive(name: string, isSuspect: boolean): void {
     if (name === this.#port.node) return;
     this.#live.add(name);
@@ -212,14 +212,15 @@ export class MassLossGuard {
     );
   }
 
-  /** `live` excludes this node, which is added here. */
+  /** True when `lost` exceeds the configured share of all members. The `+ 1` is this node, which `live` excludes. */
   #isMany(lost: number, live: number): boolean {
     return lost > (lost + live + 1) * this.#options.share;
   }
 
   /**
-   * True when the failure of a single service explains the losses, which means that few of the members without that
-   * service are lost. It is false when no other member is live, because then nothing shows that our network works.
+   * True when the failure of a single service explains the losses: nearly all lost members run that service, or the
+   * members without it are mostly still live. Always false when `live` is empty, because then nothing shows that our
+   * network works.
    */
   #isOneService(lost: readonly string[], live: readonly string[]): boolean {
     if (live.length === 0) return false;

@@ -3,13 +3,15 @@ export type Meta = Readonly<Record<string, unknown>>;
 
 /** Services by name, with the type of their metadata: `{ web: { build: string } }`. */
 export type Services = Record<string, Meta>;
-/** Like Services, for a type that is declared as an interface. */
+/** The constraint for a program's own type of services. Unlike Services, it also accepts an interface. */
 export type ServicesOf<S> = { readonly [N in keyof S]: object };
 
 /**
- * 'passing' and 'warning' are in rotation, 'critical' and 'draining' are not. It is the worst of
- * three: the status from the program, the result of its check, and the state of its member. If the member is
- * suspected or its event loop is blocked, 'passing' becomes 'warning'.
+ * The status of an instance. With 'passing' or 'warning' it is in rotation; with 'critical' or 'draining' it is not.
+ *
+ * The status is the worst of three inputs: the status that the program has set, the result of the health check, and the
+ * state of the instance's member. If that member is suspected or its event loop is blocked, 'passing' becomes
+ * 'warning'.
  */
 export type ServiceStatus = 'passing' | 'warning' | 'critical' | 'draining';
 
@@ -36,7 +38,7 @@ export interface Instance<M = Meta> {
   readonly tags: readonly string[];
   /** The metadata that it was registered with. */
   readonly meta: M;
-  /** Share of the calls for it, compared with others. */
+  /** Its load-balancing weight: its share of the calls, relative to the service's other instances. */
   readonly weight: number;
   /** When it was registered, ms since 1970 by the clock of its machine. */
   readonly since: number;

@@ -5,9 +5,9 @@ import type { ShardsPort } from './port.ts';
 const COMPARISONS_MAX = 32;
 
 /**
- * Makes sure that a host's first claim overlooks no other host. To do so, it compares the replicated map of hosts with
- * every member. A sample of members is not enough, because all of them may be newcomers with an incomplete map. All
- * sets of shards share one instance of this class.
+ * Makes sure that a host knows all other hosts before it first claims a shard. To do so, it compares the replicated map
+ * of hosts with every member. A sample of members is not enough, because all of them may be newcomers with an
+ * incomplete map. All sets of shards share one instance of this class.
  */
 export class Discovery {
   readonly #port: ShardsPort;
@@ -20,9 +20,9 @@ export class Discovery {
   }
 
   /**
-   * Returns the living members with which the map of hosts still has to be compared, and starts those comparisons. Only
-   * members that may have opened the map count. The hosts of `view` are left out, because the claim's survey asks them
-   * anyway.
+   * Returns the living members with which the map of hosts still has to be compared, and starts those comparisons. It
+   * skips members that cannot have opened the map. It also skips the hosts in `view`, because claiming a shard queries
+   * them anyway.
    */
   unheard(view: View): readonly string[] {
     const port = this.#port;

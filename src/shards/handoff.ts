@@ -6,7 +6,7 @@ import { isOfferReply, type Offer, type OfferOutcome, SHARD_STATE_BYTES_MAX } fr
 import type { Presence } from './presence.ts';
 import { CONDITION, Receiver } from './receiver.ts';
 
-/** The pause before a shard is offered again, and how long we keep offering it to a receiver that refuses, ms. */
+/** The pause between two offers of a shard, and the total time for which refused offers are retried, ms. */
 const OFFER_PAUSE_MS = 100;
 const REFUSALS_MS = 3000;
 /**
@@ -15,15 +15,15 @@ const REFUSALS_MS = 3000;
  */
 const STAY_MAX_MS = 60_000;
 /**
- * A handoff that has waited this long for running calls stops counting towards the HandoffWindow, so that another
- * handoff can start, ms.
+ * If a handoff waits this long (ms) for the shard's running calls to finish, the concurrency limit (HandoffWindow) is
+ * raised, so that another handoff can start.
  */
 const SLOW_CALLS_MS = 250;
 /** A drain gives up an offer when the receiver has been silent for this long, ms. */
 const SILENCE_MS = 5000;
 /**
- * The time that the offered bytes would take at this rate is added to SILENCE_MS, so that a large state on a slow link
- * is not mistaken for silence.
+ * The assumed speed of a slow link. The transfer time of the offered state at this speed is added to SILENCE_MS, so
+ * that a long transfer is not mistaken for silence.
  */
 const SLOW_BYTES_PER_MS = 1000;
 
@@ -51,7 +51,7 @@ export class Handoffs {
     this.#port = port;
   }
 
-  /** False for a host that is known not to take shards now. */
+  /** False when the host is known to be unable to accept shards now. */
   isGood(name: string): boolean {
     return (this.#receivers.get(name)?.condition ?? CONDITION.good) === CONDITION.good;
   }
@@ -59,8 +59,8 @@ export class Handoffs {
   /** Queues a copy for a handoff to another host. Returns false when the copy stays on this host. */
   enqueue(copy: Copy): boolean {
     const receiver = this.#route(copy);
-    // A draining host must hand the copy over even if the receiver has no quorum, and so cannot open it. Mark the copy
-    // as in doubt, so that the receiver keeps it until a claim revives it (see Claims).
+    // A draining host must hand the copy over even if the receiver has no quorum and so cannot open it. Suspend the
+    // copy, so that the receiver stores it unopened until a later claim of the shard revives it (see Claims).
     if (receiver?.condition === CONDITION.noQuorum && this.#context.isDraining) this.#copies.suspend(copy);
     (copy.phase === 'doubt' ? receiver?.doubtQueue : receiver?.queue)?.push(copy);
     return receiver !== undefined;
@@ -101,8 +101,8 @@ export class Handoffs {
   /**
    * Returns the receiver to which a copy should go, or undefined when it should stay.
    *
-   * `isPacked` means that the copy is closed and its state serialized. A handoff packs the copy itself, so a caller in
-   * the middle of a handoff must pass whether the copy was packed before the handoff began.
+   * `isPacked` means that the copy is closed and its state serialized. During a handoff, pass the value from before the
+   * handoff began, because the handoff itself packs the copy.
    */
   #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
     const { hosts, isDraining } = this.#context;
@@ -111,14 +111,16 @@ export class Handoffs {
     if (copy.phase === 'doubt') return this.#receiverOf(copy.rival && hosts.view.host(copy.rival.name));
     const receiver =
       isPacked && this.#copies.isFailing ? this.#successor(copy) : this.#receiverOf(hosts.view.target(copy.id));
-    // Only an open shard may wait for a receiver that is not ready, because it keeps serving meanwhile. A packed shard
-    // would be unavailable, so it stays here.
+    // An open shard keeps serving calls, so it can wait for a receiver that is not ready. A packed (closed) shard would
+    // be unavailable while it waits, so it stays here.
     if (!receiver || !isPacked || receiver.condition === CONDITION.good) return receiver;
     receiver.checkReady();
     return undefined;
   }
 
-  /** Among the hosts that have not refused this copy, the highest-ranked one in the best condition. */
+  /**
+   * Picks a receiver among the hosts that have not refused this copy: by best CONDITION, then by rank for the shard.
+   */
   #successor({ id, refusedBy }: Copy): Receiver | undefined {
     const { view } = this.#context.hosts;
     let best: Receiver | undefined;
@@ -137,7 +139,10 @@ export class Handoffs {
     return this.#receivers.get(host.name);
   }
 
-  /** Hands a copy over. If it is still here afterwards, it is packed or in doubt. */
+  /**
+   * Closes a copy and hands it to the receiver. If that fails, the copy stays here, either packed (closed, with its
+   * state serialized) or in doubt (another host may have the shard).
+   */
   async #give(copy: Copy, receiver: Receiver): Promise<void> {
     const context = this.#context;
     const copies = this.#copies;
@@ -175,8 +180,8 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
-      // Do not retry the offer of a copy in doubt. The other host may be offering its own copy to us at the same time,
-      // and we refuse that offer for as long as our copy is busy here.
+      // Do not retry the offer of a copy in doubt, which another host may have replaced. That host may be offering its
+      // own copy to us right now, and we refuse its offer for as long as our retries keep our copy busy.
       else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
@@ -213,9 +218,9 @@ export class Handoffs {
   }
 
   /**
-   * Offers a copy to the receiver. If the offer may have arrived but got no reply, it is repeated until the receiving
-   * process replies. Resolves with undefined when we give up without a reply. The receiver may then have the shard or
-   * not, and only a claim can find out.
+   * Offers a copy to the receiver. An offer that may have arrived but got no reply is repeated. Resolves with undefined
+   * when we give up without a reply. It is then unknown whether the receiver has the shard, until a claim asks all
+   * hosts for it (see Claims).
    */
   async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;
@@ -257,7 +262,7 @@ export class Handoffs {
     }
   }
 
-  /** True when the receiver has fallen silent since an offer, and another host can take the copy. */
+  /** True when an offer should be abandoned: the receiver has been silent too long, and a better host is available. */
   #isSkipped(copy: Copy, receiver: Receiver, sentMs: number): boolean {
     receiver.checkReady();
     const silentMs = this.#context.clock.now() - Math.max(sentMs, receiver.repliedMs);

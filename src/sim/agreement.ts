@@ -20,7 +20,7 @@ export class Agreement {
     this.#isStale = true;
   }
 
-  /** Call this when a node has done something. */
+  /** Rechecks whether a node counts the right number of alive members. Call this whenever the node has run. */
   update(node: SimNode): void {
     if (this.#isStale) return;
     const isRight = node.isUp && aliveCount(node) === this.#up;

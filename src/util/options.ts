@@ -7,7 +7,7 @@ import { parseBoolean, parseChoice, parseDuration, parseList, parseNumber, parse
 
 type Form = (value: unknown) => unknown;
 
-/** The form of each option. */
+/** A text converter (Form) for each option of T. */
 export type Forms<T> = { readonly [K in keyof T]-?: Form };
 
 /** Like Partial, but a property may also be given as undefined, which means its default. */
@@ -43,7 +43,7 @@ export function nested(forms: Readonly<Record<string, Form>>): Form {
   return (value) => converted(value, forms);
 }
 
-/** Returns the options with each text value converted by its form, or the same object when nothing needs converting. */
+/** Applies each option's converter from `forms`. Returns a copy, or `options` itself when no value has changed. */
 export function converted<T>(options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options !== 'object') return options;
   let result: T = options;
@@ -72,7 +72,7 @@ export function defined<T extends object>(options: T | undefined): Partial<Resol
   return Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined)) as never;
 }
 
-/** Forms that convert nothing. */
+/** Maps each of these option names to AS_IS, the converter that leaves a value unchanged. */
 export function asIs(names: readonly string[]): Record<string, Form> {
   return Object.fromEntries(names.map((name) => [name, AS_IS]));
 }

@@ -43,7 +43,7 @@ export class MsgpackReader {
    * a list with elements of more than one byte (§3.2); copyBytes() and content() then unpack it.
    */
   packed = true;
-  /** True when the last readBytes met nil. */
+  /** True when the value that readBytes() read last was nil. */
   wasNil = false;
 
   /** After openStruct: entries (map) or elements (list). */
@@ -326,7 +326,8 @@ export class MsgpackReader {
     if (this.status !== REJECT.none) return false;
     this.start = start;
     this.length = count;
-    // If every element has just one byte and none is nil, the list itself is the content.
+    // If each element is encoded as one byte and none is nil, the encoded bytes equal the content and need no
+    // unpacking.
     this.packed = this.pos - start === count && !this.#holdsNil(start, count);
     return true;
   }

@@ -19,7 +19,7 @@ export type Asked =
   | { readonly kind: 'server' }
   /** `dc1.hearsay`. */
   | { readonly kind: 'datacenter'; readonly datacenter: string }
-  /** `service.hearsay`: there are names below it. */
+  /** A name such as `service.hearsay`, which exists only as the parent of other names. */
   | { readonly kind: 'parent' }
   | { readonly kind: 'nothing' }
   /** A name outside the domains of this server. */
@@ -49,7 +49,7 @@ export function readAsked(name: string, domains: readonly string[]): Asked {
     case 'service':
       return readService(before, place);
     default:
-      // `_web._tcp.hearsay`: the label `service` may be missing.
+      // An RFC 2782 name such as `_web._tcp.hearsay`, which may omit the label `service`.
       return readService(labels.slice(0, at + 1), place);
   }
 }

@@ -23,8 +23,8 @@ export class Budget {
     }
     const spent = this.#spent.get(host);
     if (spent === undefined && this.#spent.size >= DNS_LIMITS.addresses) return 0;
-    // No answer is shortened to fit the remaining budget, because a client that uses a partial answer would consider
-    // the missing instances gone.
+    // Allow a full-size answer or none. A client that got a shortened answer would conclude that the omitted instances
+    // are gone.
     return (spent ?? 0) + DNS_LIMITS.remoteAnswerBytes <= DNS_LIMITS.bytesPerSecond ? DNS_LIMITS.remoteAnswerBytes : 0;
   }
 

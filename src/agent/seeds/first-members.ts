@@ -8,7 +8,7 @@ import { findAgents } from '../system/places.ts';
 export interface FirstMembers {
   /** The seeds that are addresses or host names. MemberFinder handles the other kinds of seeds. */
   readonly seeds: readonly string[];
-  /** What the log calls them. */
+  /** A description of the seeds, for the log. */
   readonly through: string;
 }
 

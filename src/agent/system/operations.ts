@@ -49,8 +49,8 @@ export class Operations {
   /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
-    // Open the registry now, because an agent can show that an instance has crashed only if it knew the instance
-    // before.
+    // Open the registry now rather than on first use. The agent can report a crashed instance only if it has seen the
+    // instance before the crash.
     void this.#agent.catalog.open().catch(() => undefined);
     this.#dns = await startDns(this.#agent, settings);
     await this.#finder.start();

@@ -1,7 +1,7 @@
 import type { Agreement, Cluster, SuspicionReport } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 
-/** Interval between two inquiries, ms. */
+/** How often look() fetches the health score, the round trips and the agreement, ms. */
 const LOOK_MS = 10_000;
 /** The interval between two inquiries while the last answers are stale, ms. */
 const LOOK_AGAIN_MS = 1000;
@@ -20,21 +20,21 @@ const WAITING_MS = 250;
 export class Inquiries {
   /** Lifeguard's score of this member. */
   health = 0;
-  /** The latest result of asking members whether they agree, with the time of that result. */
+  /** The latest result of asking the members whether they have the same member list. `at` is when it arrived. */
   agreement: (Agreement & { readonly at: number }) | undefined;
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #isWatched: () => boolean;
   readonly #onUpdate: () => void;
   readonly #living: () => number;
-  /** The number of living members at the time when they were asked whether they agree. */
+  /** The number of living members when `agreement` was requested. */
   #askedOf = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
   /**
-   * For each suspicion, the outcome and number of steps that viewers were last sent. The map's key combines the time at
-   * which the suspicion began and the suspected member.
+   * The progress of each suspicion as last sent to viewers: maps "<start time> <member name>" to "<outcome> <number of
+   * steps>".
    */
   #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];
@@ -76,7 +76,10 @@ export class Inquiries {
     this.#onUpdate();
   }
 
-  /** Call this when a suspicion has begun or ended, or when a new viewer has connected. */
+  /**
+   * Fetches the suspicions from the engine, and polls until all have ended. Call this when a suspicion has begun or
+   * ended, or when a new viewer has connected.
+   */
   async lookAtSuspicions(): Promise<void> {
     if (this.#isAskingForSuspicions || !this.#isWatched()) return;
     this.#isAskingForSuspicions = true;
@@ -101,12 +104,12 @@ export class Inquiries {
     return trips;
   }
 
-  /** Removes and returns the suspicions that are new or have gained a step since the last call. */
+  /** Returns the suspicions that have begun or changed since the last call. */
   takeSuspicions(): readonly SuspicionReport[] {
     return this.#suspicions.splice(0);
   }
 
-  /** undefined when the cluster has stopped meanwhile. */
+  /** Resolves with undefined if the request rejects, which happens when the cluster has stopped meanwhile. */
   #answerOf<T>(request: Promise<T>): Promise<T | undefined> {
     return request.catch(() => undefined);
   }

@@ -28,13 +28,13 @@ export const LIVE_PATH = '/v1/hearsay/live';
 export const CHANGE_MS = 250;
 /** The batching time while no viewer is connected, ms. */
 const UNWATCHED_MS = 5000;
-/** A viewer hears something at least this often. */
+/** The longest interval between two messages to a viewer, ms. If nothing has changed, an empty message is sent. */
 const HEARTBEAT_MS = 2000;
 /** How long an outdated snapshot is still served, ms. That is safe because viewers also get the changes since then. */
 const SNAPSHOT_MS = 1000;
 /**
- * Maximum number of changes since the last snapshot that are kept, so that a new viewer can catch up from that
- * snapshot.
+ * Maximum number of Change messages that are buffered so that a new viewer can catch up from the last snapshot. With
+ * more, the snapshot is discarded.
  */
 const RECENT_MAX = 64;
 /** Maximum number of disagreeing members, and of down services, whose names are sent to viewers. */
@@ -53,7 +53,7 @@ interface Happening extends Omit<LiveEvent, 'id'> {
   readonly name: string;
 }
 
-/** A snapshot as it is sent: made once for all viewers. */
+/** A serialized snapshot. It is built once and shared by all viewers. */
 export interface PackedSnapshot {
   readonly etag: string;
   readonly json: string;
@@ -76,21 +76,21 @@ export class View implements Channel {
   #viewers = 0;
   #columns = new Columns();
   #run = newRun();
-  /** Number of the last change. */
+  /** The sequence number of the last Change message. */
   #number = 0;
-  /** When something had happened last. */
+  /** When the last Change message with member changes or events was built. The batching delay counts from then. */
   #changedAt = Number.NEGATIVE_INFINITY;
   readonly #lostZones = new Set<string>();
   /** The summary as last sent. */
   #summary: Summary = { alive: 0, suspected: 0, failed: 0, left: 0, blocked: 0, health: 0 };
   readonly #inquiries: Inquiries;
-  /** What is not in a change yet. */
+  /** The events that wait for the next Change message. */
   #events: Happening[] = [];
   readonly #since = new Map<string, number>();
   #cancelTimer: (() => void) | undefined;
   #timerAt = 0;
   #snapshot: (PackedSnapshot & { readonly number: number; readonly madeAt: number }) | undefined;
-  /** Changes since the snapshot, for viewers that have it. */
+  /** The serialized Change messages since the last snapshot. They are replayed to each new viewer. */
   #recent: string[] = [];
   /**
    * True when a change has been sent since the snapshot was built. The empty changes that serve as heartbeats do not
@@ -123,7 +123,7 @@ export class View implements Channel {
     this.#schedule(0);
   }
 
-  /** From now on changes are published here. */
+  /** Sets the server through which changes are sent to the viewers. */
   publishOn(server: Pick<HttpServer, 'kind' | 'publish'>): void {
     this.#server = server;
   }
@@ -149,7 +149,7 @@ export class View implements Channel {
     if (this.#snapshot && (!this.#isOutdated || now - this.#snapshot.madeAt < SNAPSHOT_MS)) return this.#snapshot;
     const json = JSON.stringify(this.#describe());
     const packed = compress(json);
-    // The error reaches the callers that await the snapshot.
+    // Prevent an unhandled rejection. Callers that await `gzip` still get the error.
     packed.catch(() => undefined);
     this.#snapshot = {
       etag: `"${this.#run}-${this.#number}"`,
@@ -184,8 +184,8 @@ export class View implements Channel {
   }
 
   /**
-   * Reads the pending changes now. This is needed because changes are not read as they arrive while no viewer is
-   * connected.
+   * Applies pending changes before a request is answered. While no viewer is connected, they would otherwise wait for
+   * up to UNWATCHED_MS.
    */
   #refresh(): void {
     if (this.#clock.now() - this.#changedAt >= CHANGE_MS) this.#change();
@@ -202,8 +202,8 @@ export class View implements Channel {
         continue;
       }
       if (event.type === 'message') {
-        // Limit the queue, because viewers never get more events than this, and programs may send any number of
-        // messages.
+        // Queue a message event only below EVENTS_MAX. Programs may send any number of messages, and viewers never get
+        // more than EVENTS_MAX events at once.
         if (this.#events.length < EVENTS_MAX)
           this.#add({ at, kind: 'message', name: event.message.from, text: shownText(event.message.data) });
       } else if (event.type === 'conflict') {
@@ -229,7 +229,7 @@ export class View implements Channel {
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
   }
 
-  /** Schedules the next change in `waitMs`, unless one is already due earlier. */
+  /** Schedules a call of #change() in `waitMs`, unless one is already due earlier. */
   #schedule(waitMs: number): void {
     const at = this.#clock.now() + Math.max(0, waitMs);
     if (this.#cancelTimer && this.#timerAt <= at) return;
@@ -338,12 +338,12 @@ export class View implements Channel {
     return { agreement: { at, asked, answered, agree, behind: ids.slice(0, NAMED_MAX) } };
   }
 
-  /** -1 when there is no such member. */
+  /** The id by which viewers refer to a member; -1 when there is no such member. */
   idOf(name: string): number {
     return this.#columns.idOf(name);
   }
 
-  /** A suspicion as viewers get it. */
+  /** Adds the id of the suspected member to a report, because viewers refer to members by id. */
   withId(suspicion: SuspicionReport): Suspicion {
     return { id: this.#columns.idOf(suspicion.name), ...suspicion };
   }

@@ -22,7 +22,7 @@ interface AntiEntropyOptions {
 }
 
 const LIMIT_MS = 60_000;
-/** While there is load, each node writes once in this time, ms. */
+/** The interval between two writes of each node while the demo generates load, ms. */
 const WRITE_EVERY_MS = 20;
 const DELETES = 0.2;
 /** Maximum number of lines that are printed while the replicas become equal. */

@@ -2,7 +2,7 @@ import { KEY_STEP, parseKeyList } from '../../layers/messages/key-steps.ts';
 import { type AskRequest, type AskResult, OUTCOME, REQUEST_KIND } from '../../layers/messages/requests.ts';
 import { fromHex, textOf } from '../../util/bytes.ts';
 
-/** Time for each of the three steps at one member, ms. */
+/** How long a member has to answer one step of a key change, ms. */
 const STEP_TIMEOUT_MS = 5000;
 const SILENT = 'does not answer';
 const FAILED = 'has failed, and would come back with the old key';
@@ -67,7 +67,7 @@ export async function rotateKeys(next: Uint8Array, port: KeyPort, isForced: bool
   return change.result;
 }
 
-/** Does one step at all members. */
+/** Makes all members accept a key ('add'), or encrypt with it ('use'). */
 export async function stepOnAll(
   step: 'add' | 'use',
   key: Uint8Array,

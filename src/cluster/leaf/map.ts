@@ -3,7 +3,7 @@ import { AS_IS, MS, readOptions } from '../../util/options.ts';
 import { dataArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { type LeafRequest, parseMixed, piecesOf } from './request.ts';
 
-/** Asks the program of a core member. */
+/** Sends a request to the leaf's core member, and resolves with the answer. */
 export type AskCore = (request: LeafRequest, data?: Uint8Array) => Promise<Uint8Array>;
 
 /**
@@ -55,7 +55,7 @@ export class LeafMap {
     return parseMixed(await this.#ask({ do: 'delete', map: this.name, key })).head === true;
   }
 
-  /** At most 1 MiB of keys and values, optionally only keys that begin with `prefix`. */
+  /** Returns all entries, or those whose keys begin with `prefix`. Rejects if their keys and values exceed 1 MiB. */
   async entries(options: { readonly prefix?: string | undefined } = {}): Promise<[key: string, value: Uint8Array][]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     const { head, bytes } = parseMixed(await this.#ask({ do: 'entries', map: this.name, prefix }));

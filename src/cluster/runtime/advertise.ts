@@ -15,7 +15,7 @@ import {
 import type { RuntimeSettings } from '../options.ts';
 import { isSource } from '../seeds/prefixes.ts';
 
-/** Chooses a node's bind address, advertised address and name, when the program does not. */
+// Chooses a node's bind address, advertised address and name, when the program does not.
 
 /**
  * Returns the addresses that this node tries to bind, in order. Without `bind`, it tries the ports from 7946 upwards.
@@ -74,8 +74,7 @@ export async function withAdvertisedIp(settings: RuntimeSettings): Promise<Runti
 
 /**
  * Returns the address that this node advertises: the option `advertise` if it is set, and otherwise the bound address.
- * If the bound IP is a wildcard, `routed` replaces it, which is the IP from which this machine sends to the seeds.
- * Without `routed`, the IP is guessed.
+ * A wildcard IP is replaced by `routed`, this machine's source IP for packets to the seeds, or else by a guess.
  */
 export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
   if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };

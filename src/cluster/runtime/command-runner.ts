@@ -42,7 +42,7 @@ export interface CommandDriver {
   readonly keyring: Keyring;
   readonly clock: Clock;
   readonly pool?: SerfPool | undefined;
-  /** Calls the engine, then does what it asks for. */
+  /** Runs `step`, which calls the engine, and then processes the engine's output: packets, streams and events. */
   turn<T>(step: (nowMs: number) => T): T;
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
   renewLeases(request: LeaseRequest): void;
@@ -131,7 +131,7 @@ export class CommandRunner {
     if (member.name === engine.config.name) return true;
     if (this.#conflictChecks >= CONFLICT_CHECKS_MAX) return false;
     this.#conflictChecks++;
-    // Wait first, because the engine is still reporting events and cannot be called.
+    // Defer the pings, because we were called while the engine reports events, and it must not be re-entered.
     await new Promise<void>((resolve) => clock.soon(resolve));
     const ask = async (at: Address): Promise<boolean> =>
       !this.#isClosed && (await this.#run((it, now) => it.ping(now, member.name, at))).ok;

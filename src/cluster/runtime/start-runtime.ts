@@ -47,7 +47,7 @@ export async function withFreeName<T>(
     return await start(resolved);
   } catch (error) {
     const isHostNameTaken = settings.naming === 'host' && (error as HearsayError).code === 'ERR_NAME_CONFLICT';
-    // A transport of the program cannot be started twice.
+    // Do not retry with a custom transport (`hooks.transport`), because it cannot be started twice.
     if (!isHostNameTaken || hooks.transport) throw error;
     return start({ ...resolved, settings: { ...settings, naming: 'address' } });
   }

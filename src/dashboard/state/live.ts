@@ -43,7 +43,7 @@ function release(): void {
   });
 }
 
-/** Follows the agent from now on. The returned function ends this. */
+/** Subscribes to the agent's state. Returns a function that unsubscribes. */
 export function follow(): () => void {
   const follower = new Follower(source, {
     snapshot(snapshot) {

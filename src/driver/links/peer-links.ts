@@ -17,12 +17,12 @@ import { type LinkSession, type Opened, PeerLink, TICK_MS } from './peer-link.ts
  */
 const SILENT_TICKS_MIN = 5;
 /**
- * The same minimum for a request link (LINK.requests). It is higher, to give the other side time to announce that its
- * program is blocked.
+ * Like SILENT_TICKS_MIN, but for a request link (LINK.requests). It is higher, to give the other side time to announce
+ * that its program is blocked.
  */
 const SESSION_TICKS_MIN = 10;
 
-/** The side that makes and answers the calls on the links. */
+/** The user of a set of links. It makes and answers the calls on them, and receives their events. */
 export interface LinkOwner {
   deliver(events: readonly LinkEvent[]): void;
   /** Moves a request link off the engine's thread. Returns false when it cannot. */
@@ -44,7 +44,7 @@ export class PeerLinks {
   readonly #links = new Map<number, PeerLink>();
   /** Ids of links that have no stream yet. */
   readonly #connecting = new Set<number>();
-  /** For each link that was handed over and is not closed yet, the address of the member at its other end. */
+  /** The peer's address, by link id, for each open link that was moved off the engine's thread by handOver(). */
   readonly #handed = new Map<number, Address>();
   readonly #stopFollowingKeys: (() => void) | undefined;
   #events: LinkEvent[] = [];

@@ -3,7 +3,7 @@ import type { BroadcastQueueSections } from '../arenas/broadcast-queue.ts';
 import { type Arena, LANE } from '../contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, QUEUE, QUEUE_ENTRY } from '../layout.ts';
 
-/** Bytes that a compound adds for each message. */
+/** The overhead of each message in a compound packet (its length field), bytes. */
 export const PART_OVERHEAD = 2;
 const STATE_QUEUED = 1;
 export const STATE_TAKEN = 2;
@@ -39,13 +39,10 @@ export class PacketDraft {
 }
 
 /**
- * One lane of a broadcast queue: a list of entry indices (protocol §10.1):
- *   1. fewer transmits first,
- *   2. longer first,
- *   3. newer first.
+ * One lane of a broadcast queue: a list of entry indices in sending order (protocol §10.1). Entries with fewer
+ * transmits come first. Ties go to the longer entry, and then to the newer one.
  *
- * Removing and adding entries is cheap, because the list is brought into order only when a packet is filled:
- * sort().
+ * Adding and removing entries is cheap, because the list is sorted lazily, by sort(), when a packet is filled.
  */
 export class BroadcastLane {
   #u32!: Uint32Array;
@@ -99,7 +96,7 @@ export class BroadcastLane {
     u32[this.#countWord] = this.count + 1;
   }
 
-  /** Notes that an entry of this lane was freed. Its place in the list is dropped by the next sort(). */
+  /** Decrements the count after an entry was freed. The entry's index stays in the list until the next sort(). */
   remove(): void {
     this.#u32[this.#countWord] = this.count - 1;
   }
@@ -119,8 +116,8 @@ export class BroadcastLane {
       const entry = order[position] as number;
       if (this.#isIn(entry, STATE_FRESH) && (last < 0 || this.#isBefore(last, entry))) last = entry;
     }
-    // Shrinking the sorted part here loses no live entry. Each position that is cut off refers to a freed entry, or to
-    // a reused entry that is listed again in the unsorted part.
+    // Truncate the sorted part. This loses no queued entry: each dropped position refers to an entry that is freed, or
+    // that was reused and is therefore also in the unsorted part.
     u32[this.#sortedWord] = end > 0 && last === lastSorted ? end - 1 : end;
     this.remove();
     return last;
@@ -143,7 +140,7 @@ export class BroadcastLane {
     for (let position = sorted; position < listed; position++) {
       const entry = order[position] as number;
       if (!this.#isIn(entry, STATE_FRESH)) continue;
-      // Change the state, so that the entry is taken only once, even if it is listed twice.
+      // A reused entry may be listed twice. Changing its state makes the check above skip the second occurrence.
       this.#setState(entry, STATE_QUEUED);
       order[kept++] = entry;
     }
@@ -190,9 +187,9 @@ export class BroadcastLane {
       const at = this.#entries + entry * ENTRY_WORDS;
       const length = u32[at + LENGTH] as number;
       if (length > free) {
-        // This entry is too long. Skip to the first entry with the same transmit count (`tier`) that fits into `free`,
-        // or else to the next tier. Among entries of equal length, higher (newer) ids come first. So searching for the
-        // id Infinity misses no entry whose length is exactly `free`.
+        // This entry is too long. Jump to the first entry that fits into `free` and has the same transmit count
+        // (`tier`), or else to the next tier. The id Infinity sorts before all real ids, so the search also finds
+        // entries whose length is exactly `free`.
         const tier = u32[at + TRANSMITS] as number;
         position = this.#lowerBound(position + 1, count, tier, free, Number.POSITIVE_INFINITY);
         continue;
@@ -226,7 +223,7 @@ export class BroadcastLane {
     const targets = this.#targets;
     sortAscending(positions, taken);
 
-    // Find the new positions in the old order, before any transmit count changes.
+    // Compute all new positions before changing any transmit count, because the binary search needs a sorted list.
     let moverCount = 0;
     let target = 0;
     for (let i = 0; i < taken; i++) {
@@ -282,7 +279,7 @@ export class BroadcastLane {
     return this.#entries + (this.#order[position] as number) * ENTRY_WORDS;
   }
 
-  /** Removes the last entry of a list that is in order. */
+  /** Removes and returns the last entry. The list must be fully sorted, and contain no freed entries. */
   #pop(): number {
     const last = this.count - 1;
     const entry = this.#order[last] as number;

@@ -8,7 +8,7 @@ import { DIGEST, DIGEST_CELL, DIGEST_ITEM, HEADER, ROW, TABLE } from '../layout.
 import { Hash64 } from './hash64.ts';
 import { JsMemberTable } from './member-table.ts';
 
-/** The constant that is hashed in place of a suspect row's profile, because that profile is not compared. */
+/** Suspect members' profiles are not compared, so this 64-bit constant is hashed in place of the profile. */
 const SUSPECT_LOW = 0x7f4a7c15;
 const SUSPECT_HIGH = 0x9e3779b9;
 const GOLDEN = 0x9e3779b1;

@@ -13,8 +13,8 @@ const WATCHED = [TABLE.selfSlot, TABLE.successor, TABLE.predecessor, TABLE.leade
  * True when a datagram qualifies for merging without the engine. It must contain only alive messages, leaves and
  * confirmed deaths, and the journal must have space for all of them.
  *
- * Its sender must be a live member with one of two roles. Either it leads our slice, which is the group of members to
- * which it forwards updates (arenas/ring-search.ts). Or the datagram's first update originates from it.
+ * The sender must be a live member. It must also be either the origin of the datagram's first update, or our slice
+ * leader, the member that forwards updates to our part of the ring (arenas/ring-search.ts).
  */
 export function isCommonDatagram(
   rows: MemberRows,

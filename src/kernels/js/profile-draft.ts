@@ -6,7 +6,10 @@ import type { JsInterner } from './interner.ts';
 
 const VSN_BYTES = 6;
 
-/** The profile (PROFILE) in an alive record, for comparison with the known one. */
+/**
+ * A scratch buffer for the profile in an alive record: the member's address, versions and metadata (see PROFILE). The
+ * draft is compared with the member's stored profile before it is interned.
+ */
 export class ProfileDraft {
   readonly #profiles: JsInterner;
   readonly #bytes = new Uint8Array(PROFILE.ip + 16 + META_BYTES_MAX + START_BYTES);
@@ -20,9 +23,11 @@ export class ProfileDraft {
   }
 
   /**
-   * Reads the profile from the record at `at`. The lengths have been checked. Missing version bytes count as zeros.
-   * Layers count only together with capability flags. A record without the flags was sent or forwarded by a member that
-   * does not support layers.
+   * Fills the draft from the alive record at `at`, whose field lengths must have been validated. If the record has
+   * fewer than six version bytes, all six are set to zero.
+   *
+   * If the record has no capability flags, its layer bits are ignored, because it was sent or forwarded by a member
+   * that does not support layers.
    */
   compose(codec: PacketCodec, at: number, defaultPort: number): void {
     const u8 = codec.u8;
@@ -47,7 +52,7 @@ export class ProfileDraft {
     this.#setDetails(layersIn(codec, at), startIn(codec, at));
   }
 
-  /** Makes a copy of a known profile with other layers and another start time. */
+  /** Fills the draft from a stored profile, but replaces its layer bits and its start time. */
   composeFrom(profileId: number, layers: number, startMs: number): void {
     const { u8 } = this.#profiles;
     const from = this.#profiles.offsetOf(profileId);
@@ -150,7 +155,7 @@ export class ProfileDraft {
   }
 }
 
-/** True when the record at `at` has the same address as a profile. The address has been checked. */
+/** True when the record at `at` has the same address as a profile. The caller has validated the record's address. */
 export function isRecordAt(
   codec: PacketCodec,
   at: number,
@@ -170,7 +175,7 @@ export function isRecordAt(
   );
 }
 
-/** True when the record at `at` has the same metadata as a profile. Its length has been checked. */
+/** True when the record at `at` has the same metadata as a profile. The caller has validated the metadata length. */
 export function hasMeta(codec: PacketCodec, at: number, profiles: JsInterner, profileId: number): boolean {
   const { u8, u32 } = codec;
   const length = u32[(at + RECORD.dataLength) >>> 2] as number;
@@ -184,7 +189,7 @@ function isMeta(profiles: JsInterner, profileId: number, bytes: Uint8Array, at: 
   return end - start === length && sameBytes(profiles.u8, start, bytes, at, length);
 }
 
-/** The layers in the record at `at`. They count only together with capability flags. */
+/** The layer bits of the record at `at`; 0 if the record has no capability flags (`ext`). */
 export function layersIn({ u32 }: PacketCodec, at: number): number {
   return u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number);
 }
@@ -202,7 +207,7 @@ export function knownStart(profiles: JsInterner, profileId: number): number {
   return startOf(profiles.u8, profiles.offsetOf(profileId), profiles.lengthOf(profileId));
 }
 
-/** The layers of a profile. Blocks of an interner are aligned to 8 bytes. */
+/** The layer bits of a profile. They can be read as a u32, because the interner aligns profiles to 8 bytes. */
 export function layersOf(profiles: JsInterner, profileId: number): number {
   return profiles.u32[(profiles.offsetOf(profileId) + PROFILE.layers) >>> 2] as number;
 }

@@ -3,7 +3,7 @@ import { memberTableSections } from '../arenas/member-table.ts';
 import type { Arena } from '../contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from '../layout.ts';
 
-/** The mask of a row's status word that removes the flags that programs do not see. */
+/** A mask for a row's status word. It clears the internal flags, and keeps only the evidence flags. */
 const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
 /**
  * The mask for the length of a name or profile, which is always below BLOCK_BYTES_MAX. Masking keeps the length in
@@ -26,7 +26,7 @@ export function nextCopy(words: Int32Array, at: number): number {
 /** Reads an interner's arena. */
 class Strings {
   readonly words: Int32Array;
-  /** The index of entry 0, and of the heap. */
+  /** Word offsets in the arena: of the entry with id 0, and of the heap that holds the strings. */
   readonly entries: number;
   readonly #heap: number;
 
@@ -77,7 +77,7 @@ export class RowCopier {
     return this.#arenas[0] === table && this.#arenas[1] === names && this.#arenas[2] === profiles;
   }
 
-  /** The length of the copies of these rows. */
+  /** The number of 32-bit words that copy() needs for these rows. */
   wordsOf(slots: ArrayLike<number>): number {
     let words = 0;
     for (let i = 0; i < slots.length; i++) {

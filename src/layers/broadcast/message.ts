@@ -44,8 +44,8 @@ export const REPORT_MS = 8000;
  */
 export const AVOIDED_MAX = 8;
 /**
- * The maximum size of a message's data unless it is a batch, bytes. It fits one part of a long message with its header,
- * plus a margin.
+ * The maximum size of a message's data, bytes. Batches are exempt. The limit leaves room for one part of a long
+ * message, that part's header, and a margin.
  */
 const DATA_BYTES_MAX = 70_000;
 /** The maximum total size of the names in a report, bytes. */
@@ -64,7 +64,7 @@ const FLAG_REPORT = 1;
 const FLAG_REQUEST = 2;
 /** The data is a part of a longer message: see part.ts. */
 const FLAG_PART = 4;
-/** The message has a place in the order of its sender. */
+/** The message is delivered in its sender's order, and has the field `place`. */
 const FLAG_ORDERED = 8;
 /** The data is a batch of messages. */
 const FLAG_BATCH = 16;
@@ -78,15 +78,15 @@ export interface TreeMessage {
   /** The receiver passes the message on to all members of its own interval of this level (interval.ts). */
   readonly level: number;
   /**
-   * The number of this transmission to the receiver, from 1 up. An immediate answer echoes it, so that the sender can
-   * measure the round trip. 0: the time is not measured.
+   * Counts the transmissions of this message to this receiver, from 1. An immediate answer echoes the number, so that
+   * the sender can measure the round trip. 0 means that the round trip is not measured.
    */
   readonly attempt: number;
   readonly wantsReport: boolean;
   readonly isRequest: boolean;
   readonly isPart: boolean;
   readonly isBatch?: boolean;
-  /** The message's place in its sender's order. If undefined, the message does not wait for an earlier one. */
+  /** For ordered delivery: identifies the previous message, which must be delivered first. Otherwise undefined. */
   readonly place: Place | undefined;
   /** How long the sender waits for an ack, ms. */
   readonly waitMs: number;
@@ -126,7 +126,7 @@ interface Report extends Tally {
 /** The fields that differ from one receiver to the next. */
 type Hop = Pick<TreeMessage, 'level' | 'attempt' | 'waitMs' | 'timeMs' | 'avoided'>;
 
-/** The data comes last, so encoding with an empty `data` yields just the header. */
+/** Encodes a message. The data comes last, so passing an empty `data` yields just the header. */
 export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message.data, hop: Hop = message): Uint8Array {
   const { id, place } = message;
   const { level, attempt, waitMs, timeMs, avoided } = hop;

@@ -21,7 +21,7 @@ export interface Asked {
 /** An interval, or a single member, to which we have to deliver the message. */
 export interface Task {
   readonly interval: Interval;
-  /** The level of the interval that was divided to get this task. */
+  /** The level of the parent interval, which was split into this task and its siblings. */
   readonly from: number;
   /**
    * The only member that must get the message. If undefined, one member of the interval gets it and forwards it to the

@@ -27,9 +27,10 @@ export function parseFrame(bytes: Uint8Array): TopicFrame | undefined {
 }
 
 /**
- * An event of this layer has one of two forms. A broadcast is passed on as its frame, which avoids a copy. Any other
- * event is `0 | kind u8 | body`. For the kind `tree`, the body is a request or progress event, as in the layer
- * `broadcast`. For `packet` and `stream`, the body is a frame.
+ * The kinds of event that this layer encodes as `0 | kind u8 | body`. For `packet` and `stream`, the body is a frame.
+ * For `tree`, it is a request or progress event, as in the layer `broadcast`.
+ *
+ * A received broadcast has no such header. Its event is the bare frame, which avoids a copy.
  */
 const EVENT_KINDS = ['tree', 'packet', 'stream'] as const;
 type EventKind = (typeof EVENT_KINDS)[number];

@@ -30,7 +30,7 @@ export const ZONE_LINKS_MAX = 128;
 /** Longer round trips are discarded, ms. */
 const ROUND_TRIP_MAX_MS = 60_000;
 
-/** The answer of the command `lines`. */
+/** The status of the link to another zone. This layer's command `lines` returns one for each zone. */
 export interface ZoneLinkStatus {
   readonly zone: string;
   /** False when no relay of our zone can reach the other zone. */
@@ -70,8 +70,8 @@ class ZoneWatch implements Layer {
   readonly #inquiry = new LinkInquiry();
   #hasAsked = false;
   /**
-   * When the next tick is due. It is undefined while we are not a relay, and have neither a zone link nor an open
-   * inquiry.
+   * When the next tick is due. Undefined when there is nothing to do: we are not a relay, track no zone, and await no
+   * answer from the relays.
    */
   dueMs: number | undefined;
 
@@ -98,8 +98,8 @@ class ZoneWatch implements Layer {
     }
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#links) {
-      // Keep a lost zone even when it has no members left, so that the program learns of its return. Do so only up to
-      // ZONE_LINKS_MAX zones, because any member can invent zones.
+      // Stop tracking zones that have no members left. Keep an unreachable (lost) zone, though, so that the program is
+      // told when it returns. That exception ends above ZONE_LINKS_MAX zones, because any member can invent zones.
       const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;
       if (zone === own || others.includes(zone) || !isOver) continue;
       this.#links.delete(zone);
@@ -128,7 +128,7 @@ class ZoneWatch implements Layer {
     }
   }
 
-  /** Reacts to member changes, because we may have become a relay. */
+  /** Schedules an immediate tick if the member changes have made us a relay. */
   membersChanged(nowMs: number): void {
     if (!this.#wasRelay && this.#rank >= 0) this.dueMs = nowMs;
   }
@@ -193,8 +193,8 @@ class ZoneWatch implements Layer {
     if (zone !== this.#zones.own || this.#zones.relays(message.zone).length === 0) return;
     const link = this.#linkTo(nowMs, message.zone);
     const wasLost = link.isLost;
-    // Gossip the link epoch (see ZoneState) if it is new. A relay also answers an outdated epoch with the current one,
-    // because the sender may be a new relay that does not know it yet.
+    // The link epoch counts the changes of a zone's reachability. Gossip it if it is new to us. If the received epoch
+    // is outdated and we are a relay, gossip the current one, because the sender may be a new relay that lacks it.
     if (link.acceptEpoch(nowMs, message.linkEpoch) || (this.#wasRelay && message.linkEpoch < link.linkEpoch))
       this.#notify(message.zone, link, wasLost);
   }
@@ -223,14 +223,14 @@ class ZoneWatch implements Layer {
     if (rank >= 0) this.#exchangeIfDue(nowMs, zone, rank);
   }
 
-  /** Decides whether a zone can no longer be reached, and whether to forget it. */
+  /** Marks a silent zone as unreachable. After FORGET_MS in that state, declares the zone's members dead. */
   #judge(nowMs: number, zone: string): void {
     const link = this.#linkTo(nowMs, zone);
     if (!link.isLost && link.isSilent(nowMs)) this.#linkEpoch(nowMs, zone, link);
     else if (link.isLost && nowMs - link.lostMs >= FORGET_MS) this.#zones.forget(zone);
   }
 
-  /** Starts a new link epoch, because the zone can no longer be reached, or can be reached again. */
+  /** Toggles a zone between reachable and unreachable by incrementing its link epoch, and announces the change. */
   #linkEpoch(nowMs: number, zone: string, link: ZoneLink): void {
     const wasLost = link.isLost;
     link.setEpoch(nowMs, link.linkEpoch + 1);

@@ -39,7 +39,7 @@ interface Check {
  * costs a few pings per packet. If one of these accusations proves wrong, each of the others gets its own check.
  */
 export class AccusationChecks {
-  /** When an accused member last failed to answer us, and when an accusation last proved wrong. */
+  /** `silenceMs`: when an accused member last failed to answer. `answerMs`: when an accusation last proved wrong. */
   silenceMs = LONG_AGO_MS;
   answerMs = LONG_AGO_MS;
   readonly #context: Context;
@@ -69,17 +69,17 @@ export class AccusationChecks {
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
     const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
-    // `extraMs` allows for the member's distance and for the process pauses that it has announced. Omit the part for
-    // pauses in a mass failure, which we assume when another accused member has just failed to answer. The accuser has
-    // already waited out the pauses, and every member that forwards the declaration would wait for them again.
+    // `extraMs` has two parts: the member's round trip, and the process pauses that it has announced. In a mass failure
+    // (another accused member has just failed to answer), add only the round trip. The accuser has already waited for
+    // the pauses, and otherwise every member that forwards the declaration would wait for them again.
     return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
   }
 
   /**
    * Queues an accusation for a check. Call start() after adding all accusations that arrived together.
    *
-   * A suspicion is never checked by sample, but always on its own. Nobody has confirmed it, so the silence of the other
-   * accused members in the batch is no evidence for it.
+   * Dead declarations that arrive together are checked by pinging a sample, but each suspicion gets its own check.
+   * Nobody has confirmed a suspicion, so the silence of other accused members is no evidence for it.
    */
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
     const isCredible = kind === 'credible';

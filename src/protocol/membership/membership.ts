@@ -22,15 +22,15 @@ import { isGone, isRefutation, isRestart, type MemberEvents } from './member-eve
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
 /**
- * The threshold for a bulk change, counted in the changes that a received member list has yet to cause. From this
- * number on, it may be cheaper to scan all members once afterwards than to track each change.
+ * The minimum number of changes that we must still expect from a received member list to treat it as a bulk change.
+ * With that many, scanning all members once afterwards may be cheaper than tracking each change.
  */
 const BULK_CHANGES = 64;
 
-/** The parts of the engine that follow the member table. */
+/** Callbacks through which other parts of the engine observe the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
-  /** Called when a run of living members has changed. */
+  /** The batch form of onChange(), for members that have joined or changed their metadata. */
   onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
@@ -38,7 +38,7 @@ export interface TableWatcher {
    * Called before so many rows change that one scan of all members afterwards is cheaper than following each change.
    */
   beforeBulkChange(): void;
-  /** Called when we have refuted an accusation. Receiving it has shown that other members can reach us again. */
+  /** Called when we have refuted an accusation. Its arrival shows that other members can reach us again. */
   onRefuted(nowMs: number): void;
 }
 
@@ -49,12 +49,12 @@ export interface TableWatcher {
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
-  /** The failure detector sets this field and the next. */
+  /** `accusations` and `suspicions` are injected by the failure detector after construction. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
   /**
-   * The slots of the members that the last merge() has added from a bulk source (see isBulk()), with one array for each
-   * run of consecutive joins. We need not announce these members.
+   * The slots of the members that the last merge() added and that we need not announce, because they came from a bulk
+   * source (see isBulk()). There is one array for each sequence of consecutive joins.
    */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;
@@ -66,7 +66,7 @@ export class Membership {
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
   #watcher!: TableWatcher;
-  /** True between endEarlierBoot() and reappear(). */
+  /** True while we announce the end of our previous process: from #goBeyond() until reappear(). */
   #isReturning = false;
 
   constructor(
@@ -135,8 +135,8 @@ export class Membership {
     let at = first;
     let changes = 0;
     const end = first + count;
-    // table.merge() overwrites the table's list of changes. This call may be nested in another merge that is still
-    // acting on that list, so first queue the updates that it has marked there.
+    // table.merge() overwrites the table's list of changes. If this call is nested in another merge, that list may
+    // still hold changes that are marked for gossip, so queue their updates first.
     this.#queue.relay();
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
@@ -145,8 +145,8 @@ export class Membership {
       changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
       const need = neededSpace(table);
-      // If only the table's list of changes was full (NEED.out), just retry, because those changes are handled now.
-      // Anything else that was full must grow first.
+      // NEED.out means that the table's list of changes was full. Those changes have just been handled, so retry. If
+      // another part of the table was full, grow it before retrying.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
       // The table is full. Evict members to make room only for records from a stream. Records from packets must not
@@ -177,7 +177,10 @@ export class Membership {
     this.#queue.drop(members.nameId(members.selfSlot));
   }
 
-  /** Stops gossiping suspicions and unconfirmed deaths. Members of older releases would accept them without a check. */
+  /**
+   * Stops gossiping suspicions and unconfirmed deaths, because members that run older releases would believe them
+   * without checking.
+   */
   dropAccusations(): void {
     const { members } = this.#context;
     for (const slot of members.slots()) {
@@ -235,15 +238,15 @@ export class Membership {
   }
 
   /**
-   * Raises our incarnation to at least that of our previous process. We send updates on behalf of that process too, and
-   * our own updates must not look older than those.
+   * Raises our incarnation to at least `incarnation`, that of our previous process, by refuting a made-up suspicion of
+   * ourselves. Otherwise our own updates would look older than those that we send on behalf of that process.
    */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
   }
 
-  /** Announces us again after endEarlierBoot(). */
+  /** Announces that we are alive, after endEarlierBoot() has announced the leave of our previous process. */
   reappear(nowMs: number): void {
     this.#isReturning = false;
     this.announce(nowMs);
@@ -257,8 +260,8 @@ export class Membership {
   }
 
   /**
-   * Applies our own decision about a member: MESSAGE.suspect or MESSAGE.dead at an incarnation. Dead about
-   * ourselves means that we leave.
+   * Suspects a member or declares it dead, on our own decision. `kind` is MESSAGE.suspect or MESSAGE.dead. Declaring
+   * ourselves dead means that we leave.
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, cause = OWN): void {
     this.#queue.relay();
@@ -295,20 +298,21 @@ export class Membership {
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
     if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
     this.#applyChanges(nowMs, OWN);
-    // If the flag `stalled` or `state` has changed, forward the change to our slice now (see SliceLeaders). The member
-    // also gossips the change, but that update will no longer be new to our table, so we would not forward it.
+    // If the flag `stalled` or `state` has changed, forward it now to the members that rely on us for updates (our
+    // slice, see SliceLeaders). Waiting for the member's gossip would not work: by then our table has the change, and
+    // we forward only what is new.
     if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
   /**
-   * The next member to probe, -1 = none. Takes up to `steps` steps along the list and skips members for which
-   * `isProbed` is true. At the end of the list, old dead members are removed (protocol §11.1, §14.3).
+   * Returns the slot of the next member to probe, or -1. Tries up to `steps` members of the probe list, and skips those
+   * for which `isProbed` is true. Reaching the end of the list removes old dead members (protocol §11.1, §14.3).
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
-    // Skip members that are not in our scope. Also skip unverified members while they flood the table (see
-    // UnverifiedMembers); RoundRobin probes some of them separately. In both cases nearly all members may be skipped,
-    // so allow one full pass over the list.
+    // The loop skips members of other zones (outside `scope`). It also skips unverified members while there are
+    // suspiciously many of them (see UnverifiedMembers); RoundRobin probes some of those separately. In both cases
+    // nearly all members may be skipped, so allow one full pass over the list instead of `steps`.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelySpoofed();
@@ -319,7 +323,7 @@ export class Membership {
     return -1;
   }
 
-  /** One step along the probe list. It may remove members. */
+  /** Returns the next slot of the probe list. At the end of the list, the table removes old dead members. */
   #nextInRound(nowMs: number): number {
     const { config, kernels, suspicionLog, updateMemory } = this.#context;
     if (hasGoneMembers(kernels.table)) {
@@ -369,8 +373,8 @@ export class Membership {
   }
 
   /**
-   * Acts on the consecutive joins at the start of the changes [first, end), and returns their number. Others have
-   * announced these members, so we only report an event for each.
+   * Handles the consecutive joins at the start of the changes [first, end) in one batch, and returns their number. They
+   * are reported as events but not gossiped, because other members have already announced them.
    */
   #applyListed(nowMs: number, first: number, end: number, cause: Cause): number {
     const slots = slotsOfRun(this.#context, JOINS, first, end);
@@ -384,17 +388,17 @@ export class Membership {
   }
 
   /**
-   * Counts the members that we learned from a list towards the rate of joins, which is how a join burst is detected.
+   * Adds members from a received member list to the join rate, from which join bursts are detected.
    *
-   * The list that we get when we first join is not counted, unless a join burst is going on. Counting it then causes
-   * extra state exchanges to be planned. They complete our table if the seed through which we joined dies.
+   * The list from our own first join is counted only during a join burst. In that case counting it schedules extra
+   * state exchanges, which complete our table even if our seed dies.
    */
   #noteListed(nowMs: number, count: number, { source }: Cause): void {
     if (source !== SOURCE.firstJoin || this.#context.joinBurst.phase(nowMs) !== BURST.none)
       this.#urgent.noteJoins(nowMs, count);
   }
 
-  /** Acts on a run of new metadata. Returns false when each change must be handled separately. */
+  /** Handles consecutive metadata changes in one batch. Returns false when they must be handled one by one. */
   #applyUpdates(nowMs: number, first: number, slots: Int32Array): boolean {
     if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
@@ -411,17 +415,17 @@ export class Membership {
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
-    // A suspicion that we only heard from others expires at many members at once. So the resulting dead declaration
-    // does not count as our own update; otherwise each of those members would send it to everybody.
+    // If we only heard of a suspicion from others, its expiry does not count as our own update. The suspicion expires
+    // at many members at once, and each of them would send the dead declaration to everybody.
     const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;
     if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
-    // Suspicions, and changes of members that were already gone, spread by gossip alone. No digest covers them, so the
-    // ring could not repair a missed one.
+    // Use plain gossip for suspicions, and for changes of members that were already gone. The digests that ring
+    // neighbours compare do not cover these changes, so a lost urgent update would never be repaired.
     if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
     return kind === CHANGE_KIND.dead ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }
 
-  /** Acts on one change. `record` caused it; without a record it is our own decision. */
+  /** Acts on one change of the table. `record` is the record that caused it, or undefined for our own decision. */
   #applyChange(nowMs: number, cause: Cause, record: RecordView | undefined, change: ChangeView): void {
     const urgency = this.#urgency(cause.source, record, change);
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
@@ -440,8 +444,8 @@ export class Membership {
         break;
       case CHANGE_KIND.suspect: {
         this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isCorroborated);
-        // Do not gossip the suspicion if the member is likely spoofed (see UnverifiedMembers). It may be real and alive
-        // after all, so notify the member itself if the suspicion is ours.
+        // Do not gossip the suspicion if the member is likely spoofed (see UnverifiedMembers). But if we raised the
+        // suspicion, send it directly to the member, which may be real and can then refute it.
         if (unverified.isLikelySpoofed(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
         } else if (!cause.isCorroborated) this.#passOn(MESSAGE.suspect, record, change, urgency);
@@ -495,8 +499,8 @@ export class Membership {
   }
 
   /**
-   * Returns the name of the accuser: the sender of a message; the member itself when it left; ourselves when the source
-   * is a push/pull or a probe.
+   * Returns the name of the accuser. For a suspect or dead message, that is its `from` field. For a leave in a
+   * push/pull, it is the member itself. In all other cases, such as a failed probe, it is this node.
    */
   #accuser(record: RecordView | undefined, slot: number): Uint8Array {
     const { members, self } = this.#context;

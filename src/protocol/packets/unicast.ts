@@ -71,8 +71,8 @@ export class Unicast {
   }
 
   /**
-   * Builds the packet for a layer's message (id byte and body), and appends our sender tag. Send it only to members
-   * that can read sender tags.
+   * Builds the packet for a layer's message (id byte and body), and appends our sender tag, a hash of our name. Send
+   * the packet only to members that support sender tags.
    */
   tagged(message: Uint8Array): Uint8Array {
     const head = Uint8Array.of(MESSAGE.layer, (message[0] as number) | TAGGED);
@@ -114,7 +114,7 @@ export class Unicast {
     };
     const link =
       type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, tail, isDense) : undefined;
-    // Encode now, because the caller may reuse the payload. A layer's message for a link is already a copy.
+    // Encode now, because the caller may reuse the payload. With `link` that can wait: linkMessage() has made a copy.
     const message = link ? undefined : encode();
     this.#streams.start({
       to,

@@ -9,7 +9,7 @@ const WAITING_BYTES_MAX = 65536;
 /** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const update = new Uint8Array(UPDATE_BYTES_MAX);
 
-/** Messages that wait for the same receivers. */
+/** Collects messages that will be sent together to one set of receivers. */
 export class UpdateBatch {
   readonly #parts: Uint8Array[] = [];
   #bytes = 0;
@@ -36,8 +36,8 @@ export class UpdateBatch {
   }
 
   /**
-   * Sends the messages in as few packets as possible, with the same bytes to all, and forgets them. Returns
-   * the number of packets.
+   * Sends the messages to each member in `slots`, in as few packets as possible, and empties the batch. All receivers
+   * get the same bytes. Returns the number of packets.
    */
   send(outbox: Outbox, slots: readonly number[]): number {
     const capacity = outbox.updateCapacity;

@@ -17,7 +17,7 @@ export class UpdateQueue {
   readonly #onFinished: (token: number) => void;
   #staged = 0;
   #inTop = 0;
-  /** The codec with the records that caused the changes which the member table has just listed. */
+  /** The codec that holds the records behind the member table's current list of changes. */
   #records: PacketCodec | undefined;
   /**
    * A range of indexes in the member table's list of changes: [#markedFrom, #markedEnd). It covers every change that is
@@ -32,7 +32,8 @@ export class UpdateQueue {
   #mayHoldUpdates = false;
 
   /**
-   * `onFinished` is called for each broadcast with a token that was sent often enough, replaced or evicted.
+   * `onFinished` gets a broadcast's token, if it has one, when the broadcast leaves the queue: because it was sent
+   * often enough, or was replaced or evicted.
    */
   constructor(context: Context, onFinished: (token: number) => void) {
     this.#context = context;
@@ -80,7 +81,7 @@ export class UpdateQueue {
     this.#ensureCapacity(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }
 
-  /** Call this when the table has listed new changes. `codec` has the records that caused them. */
+  /** Call this when the member table has a new list of changes. `codec` holds the records that caused them. */
   beginChanges(codec: PacketCodec | undefined): void {
     this.#records = codec;
     this.#markedFrom = 0;
@@ -94,8 +95,8 @@ export class UpdateQueue {
   }
 
   /**
-   * Queues the updates of the marked changes, in one call of the kernel. Must be done before the table lists
-   * other changes.
+   * Queues the updates for the changes passed to mark(), in one kernel call. Call this before the member table
+   * overwrites its list of changes.
    */
   relay(): void {
     const codec = this.#records;

@@ -26,7 +26,7 @@ export function takeUnread({ u32 }: MemberTable): number {
   return unread;
 }
 
-/** When a living member last joined, failed or left. */
+/** When the set of living members last changed, through a join, a failure or a leave. */
 export function changedMs({ u32 }: MemberTable): number {
   return doubleAt(u32, TABLE.changedMs);
 }

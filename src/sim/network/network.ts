@@ -83,10 +83,10 @@ const REORDER_FACTOR = 10;
 export class Network {
   /** Latency, loss and the other properties of the network. They can be changed during a run. */
   options: NetworkOptions;
-  /** @internal Second result of route(). */
+  /** @internal Set by route(): the delay of the packet's duplicate, ms, or -1 when there is none. */
   secondMs = -1;
   readonly #rules = new Set<Rule>();
-  /** When each node has sent all its waiting packets, ms. */
+  /** For each node, the time at which it will have finished sending its queued data, ms. */
   readonly #freeMs = new Map<string, number>();
   readonly #random: Prng;
 
@@ -170,7 +170,7 @@ export class Network {
     return this.#random.unit() < this.options.brokenStreams ? side : -1;
   }
 
-  /** `unit` is the random value, 0 to 1. */
+  /** Samples the latency model. `unit` is a uniform random number from 0 to 1. */
   #latencyMs(unit: number): number {
     const { latency } = this.options;
     switch (latency.kind) {
@@ -208,8 +208,8 @@ export function lossAt(nodes: Iterable<string>, ratio: number): Rule {
 }
 
 /**
- * Blocks everything to these nodes for `offMs`, lets it pass for `onMs`, and so on (Rapid's flip-flop, one
- * way).
+ * Alternately blocks all traffic to these nodes for `offMs`, and lets it pass for `onMs`. Their outgoing traffic is not
+ * affected. This is the one-way flip-flop fault of the Rapid paper.
  */
 export function flipFlop(nodes: Iterable<string>, offMs: number, onMs: number): Rule {
   const affected = new Set(nodes);

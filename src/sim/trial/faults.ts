@@ -26,7 +26,7 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
     () => {
       if (isUp()) act();
     };
-  /** A fault that begins and ends. */
+  /** The two moments of a temporary fault. `begin` starts the fault and returns the function that ends it. */
   const lasting = (begin: () => () => void): Moment[] => {
     let end = (): void => {};
     return [

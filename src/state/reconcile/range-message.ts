@@ -50,7 +50,7 @@ const FLAGS_ALL = 15;
 /** Maximum number of children of one node, as a power of two. */
 const SPLIT_BITS_MAX = 12;
 
-/** Part of the hash space: the upper `depth` bits, right-aligned. */
+/** A range of the hash space: all hashes whose upper `depth` bits equal `prefix`. */
 export interface Range {
   readonly prefix: number;
   readonly depth: number;
@@ -86,7 +86,7 @@ export interface RangeMessage {
   readonly wants: readonly IdsPart[];
 }
 
-/** Words of a fingerprint and of an id, 1 or 2. */
+/** The sizes of a fingerprint and of an id, in 32-bit words. Each is 1 or 2. */
 export interface Widths {
   readonly sumWords: number;
   readonly idWords: number;
@@ -284,5 +284,5 @@ function checked(input: MessageReader, range: Range): Range {
   return range;
 }
 
-/** Maximum size in bytes of a message besides its parts, without versions. */
+/** The maximum overhead of a message, bytes: everything except its parts and its list of versions. */
 export const RANGE_HEAD_BYTES = 48 + ENTRY_BYTES_MIN;

@@ -25,13 +25,16 @@ interface TombstoneStore {
 export class Tombstones {
   readonly dormants: DormantTombstones;
   readonly purged = new PurgedTombstones();
-  /** Which collected tombstones this node keeps as dormant. Set by TombstoneCollector. */
+  /**
+   * Decides whether this node keeps a dormant copy (see DormantTombstones) when it collects this key's tombstone. Set
+   * by TombstoneCollector.
+   */
   isKeptHere: (key: Uint8Array) => boolean = () => false;
   readonly #store: TombstoneStore;
   readonly #ended: ReadonlyMap<number, number>;
   readonly #drop: (slot: number) => void;
 
-  /** `ended` is SlotSets.ended, and `drop` removes a record from the store. */
+  /** `ended` maps each tombstone's slot to its time of deletion or expiry. `drop` removes a record from the store. */
   constructor(
     store: TombstoneStore,
     ended: ReadonlyMap<number, number>,
@@ -65,8 +68,8 @@ export class Tombstones {
   }
 
   /**
-   * Collects the oldest tombstones early when they exceed their budget. A member that lacks such a tombstone learns of
-   * the deletion from an exchange.
+   * Enforces the tombstones' budget by collecting the oldest ones early. A member that has not received such a
+   * tombstone yet still learns of the deletion, in a state exchange.
    */
   bound(): void {
     const { capacity, stats } = this.#store;
@@ -83,8 +86,8 @@ export class Tombstones {
     assert(this.#ended.has(slot), 'a value is collected as a tombstone');
     const { table } = this.#store;
     const { key, writer, sequence, timeMs, counter, value } = table.read(slot);
-    // Keep no dormant copy for a record that only one node may write: a record in its namespace (the writer name ends
-    // with `!`) or its part of a counter. No other node could write that tombstone again.
+    // Keep no dormant copy if the record has a single owner, because no other node could reissue its tombstone. Such
+    // records are those in a node's own namespace (the writer name ends with `!`), and a node's part of a counter.
     const isOwned = writer.endsWith('!') || key[0] === SPACE.counter;
     if (!isOwned && this.isKeptHere(key))
       this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.#store.wallMs }, expiryOf(value) > 0);

@@ -3,8 +3,8 @@ import type { ActorEntry, Reminder } from './ledger.ts';
 /** Without a fault, an alarm runs within this time, whatever other alarms do, ms. */
 const LATE_MS = 1000;
 /**
- * An alarm that was set before the faults had healed may have to wait for the next poll of the store. So it counts as
- * due no earlier than this long after the healing, ms.
+ * The grace period after the faults have healed, ms. An alarm that was set before then may have to wait for the next
+ * poll of the store, so it does not count as due until this period ends.
  */
 const POLL_MS = 2000;
 /** The pause after a handler's first failure, ms. */

@@ -32,7 +32,7 @@ export interface Reminder {
   readonly at: number;
   /** The number of times that this alarm's handler throws before it succeeds. */
   readonly failures: number;
-  /** The runs of the handler that have changed the state. */
+  /** The time of each run of the alarm's handler whose state change was committed. */
   readonly runs: number[];
   isCancelled?: true;
 }
@@ -51,7 +51,7 @@ export type ActorEntry =
       readonly code?: string;
       readonly message?: string;
     }
-  /** Faults begin. They may fail the calls of these pairs, and all calls that these hosts make. */
+  /** Faults begin. From now on, calls for the wallet and shop `pairs` may fail, as may all calls made by `hosts`. */
   | { readonly type: 'faults'; readonly pairs: readonly number[]; readonly hosts: readonly string[] }
   /** The faults are over. A call that was sent during them may still end at its timeout. */
   | { readonly type: 'over' }
@@ -63,9 +63,9 @@ export type ActorEntry =
   | { readonly type: 'healed'; readonly at: number }
   /** A call that sets an alarm has ended. `code` is its error code, if it failed. */
   | { readonly type: 'alarmSet'; readonly id: string; readonly code?: string }
-  /** All alarms that were ever set, read at `now` or later. */
+  /** The final audit of all alarms that were ever set. They were read no earlier than `now`. */
   | { readonly type: 'alarmAudit'; readonly now: number; readonly reminders: readonly Reminder[] }
-  /** All accounts, after each transfer was delivered. */
+  /** The final audit of all accounts, read after all pending transfers were delivered. */
   | { readonly type: 'audit'; readonly wallets: readonly Account[]; readonly shops: readonly Account[] };
 
 /** What all hosts of a run have in common. */

@@ -3,16 +3,18 @@ import type { LedgerEntry, ShardSetup } from './ledger.ts';
 /** A write that has run. */
 interface Write {
   readonly id: number;
-  /** The hosts that have this write in an open shard. If there is none, any host may have it in a closed copy. */
+  /**
+   * The hosts that have this write in an open shard. If the set is empty, it may survive in a closed shard anywhere.
+   */
   readonly holders: Set<string>;
-  /** Why it may be missing. */
+  /** Why the write is allowed to be missing: its last holder was killed, or its loss was reported. */
   excuse: 'killed' | 'reported' | undefined;
 }
 
 /**
- * Follows the contents of shards, and throws at the first violation. An acknowledged write may be missing in only two
- * cases. In the first, the process that held it has ended. In the second, two copies of its shard had both answered
- * calls, and the loss was reported.
+ * Replays the ledger, tracking which writes each shard holds, and throws at the first violation. An acknowledged write
+ * may be missing in only two cases: the process that held it has ended, or its loss was reported after two copies of
+ * its shard had both answered calls.
  */
 export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge }: ShardSetup): void {
   const hasQuorum = (options.quorum ?? 1) > 1;
