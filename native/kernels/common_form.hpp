@@ -18,8 +18,8 @@ class CommonForm {
   /// The offset at which the message body ended. It is valid only after read() has returned true.
   uint32_t pos() const { return static_cast<uint32_t>(at_ - base_); }
 
-  /// Reads a body into a zeroed record. Returns false, and leaves the record unchanged, when the body has
-  /// another form.
+  /// Decodes a message body into the zeroed record at `target`. Returns false, and leaves the record unchanged, when
+  /// the body is not in the usual encoding that this fast decoder handles.
   bool read(uint32_t kind, uint8_t* target) {
     using namespace layout;
     switch (kind) {
@@ -111,7 +111,7 @@ class CommonForm {
     return true;
   }
 
-  /// Skips this map key.
+  /// If the next bytes are the msgpack string `text` (a map key), skips them and returns true.
   template <std::size_t Size>
   bool key(const char (&text)[Size]) {
     constexpr std::ptrdiff_t kLength = Size - 1;

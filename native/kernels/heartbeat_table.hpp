@@ -61,14 +61,14 @@ struct Datagram {
   std::span<const uint8_t> bytes;
 };
 
-/// Corrupt content in the table's memory cannot cause an invalid access, because the number and size of the rows are
-/// kept in this object and not in that memory.
+/// Operates on a heartbeat table in memory that is shared with TypeScript. Corrupt content there cannot cause an
+/// invalid access, because this object keeps its own copy of the number and size of the rows.
 class HeartbeatTable {
  public:
   static constexpr double kNever = std::numeric_limits<double>::infinity();
   static constexpr uint32_t kPacketBytesMax = 2048;
 
-  /// Returns false when the rows do not fit.
+  /// Uses `memory` as the table. Returns false when `rows` or `packet_bytes` is out of range, or `memory` is too small.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes) {
     if (rows == 0 || packet_bytes > kPacketBytesMax) return false;
     const uint64_t stride = heartbeat_row::datagrams + 4 * (heartbeat_datagram::bytes + packet_bytes);

@@ -12,7 +12,7 @@ namespace hearsay::kernels {
 
 class MapRecordReader {
  public:
-  /// `at` is at most the size of the message, which is below 2^31.
+  /// Starts reading at offset `at`, which must not exceed the message's size. That size must be below 2^31.
   MapRecordReader(std::span<const uint8_t> message, uint32_t at) : message_(message), at_(at) {}
 
   /// Reads as many records as `fields` has space for, and stores the fields of each record there. That number of
@@ -20,7 +20,8 @@ class MapRecordReader {
   int32_t index(std::span<uint32_t> fields) {
     using namespace layout;
     namespace field = map_record;
-    // The last record of each writer.
+    // The latest record of each writer, by writer number. The writer's next record reuses its name, and encodes its
+    // sequence as a difference from this record's.
     const uint32_t* last[map_limit::records];
     uint32_t writers = 0;
     int64_t time_ms = 0;
@@ -60,7 +61,7 @@ class MapRecordReader {
  private:
   static constexpr uint64_t kSafeMax = (uint64_t{1} << 53) - 1;
 
-  /// The first failure counts.
+  /// Records a REJECT code, unless an earlier failure has been recorded already.
   void fail(uint32_t code) {
     if (code_ == layout::reject::none) code_ = code;
   }
@@ -105,7 +106,7 @@ class MapRecordReader {
   uint32_t code_ = layout::reject::none;
 };
 
-/// Returns false when a record lies outside of the message.
+/// Hashes each record that `fields` describes. Returns false when a record's bytes lie outside the message.
 inline bool hash_map_records(std::span<const uint8_t> message, HashKey key, std::span<uint32_t> fields) {
   namespace field = layout::map_record;
   for (std::size_t first = 0; first + field::words <= fields.size(); first += field::words) {

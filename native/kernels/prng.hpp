@@ -1,5 +1,5 @@
-// sfc32 over four state words, the C++ half of src/util/prng.ts: both draw the same numbers from the same
-// arena words.
+// The sfc32 random number generator, with four words of state. src/util/prng.ts is the TypeScript version: given the
+// same state, both produce the same numbers.
 #pragma once
 
 #include <cstdint>

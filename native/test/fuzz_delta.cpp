@@ -1,5 +1,6 @@
-// Fuzz target of the delta. It encodes tables, intact and damaged ones as in fuzz_member_table, and decodes
-// the blocks. It also decodes changed blocks and random bytes, with a correct checksum.
+// Fuzz target for the delta kernel, which encodes rows of a member table as compact blocks. It encodes both intact and
+// damaged tables (as in fuzz_member_table), and decodes the resulting blocks. It also decodes mutated blocks and random
+// bytes, after giving them a correct checksum.
 
 #include "../kernels/delta.hpp"
 
@@ -74,7 +75,7 @@ class Fixture {
         break;
       }
       case 7: {
-        // Other code can write to the codec's arena too.
+        // Decode with a damaged codec arena, because other code can write to that memory too.
         const Bytes block = encode(input, false);
         codec_.memory.damage(input);
         decode(block, true);
@@ -88,7 +89,8 @@ class Fixture {
     }
   }
 
-  /// Encodes all rows, or those that the input names. Decoding must give the same members.
+  /// Encodes all rows into a block, or with `any_slots` only the slots that the fuzz input picks. Unless memory has
+  /// been damaged, it checks that decoding the block gives the same members.
   Bytes encode(Input& input, bool any_slots) {
     using namespace layout;
     const uint32_t capacity = std::min(kSlots, kernel_.capacity());
@@ -201,7 +203,8 @@ class Fixture {
     to.push_back(static_cast<uint8_t>(value));
   }
 
-  /// Writes a new string of about that length, or the number of a string that may not exist.
+  /// Writes either a new string of `length` bytes, or a reference to one of the block's earlier `strings`. The fuzz
+  /// input sometimes makes the length prefix wrong, or the reference out of range.
   static void put_string(Bytes& to, Input& input, uint32_t& strings, uint32_t length) {
     const uint32_t style = input.u8();
     if ((style & 1) != 0 && strings > 0) {
@@ -236,7 +239,8 @@ class Fixture {
     return records;
   }
 
-  /// Every span must be inside the block or the scratch, and merge must be able to use it.
+  /// Checks a decoded record. Each of its byte ranges must lie inside the block or the scratch area, and its fields
+  /// must be valid input for the member table's merge().
   static void check_record(const kernels::CodecView& view, uint32_t block_bytes, uint32_t at) {
     using namespace layout;
     const auto inside = [&view, block_bytes](uint32_t offset, uint32_t length) {

@@ -7,7 +7,7 @@ export interface Entry {
   usedMs: number;
 }
 
-/** The states of one shard, with the eviction of idle ones. */
+/** Caches the states of one shard's actors in memory, and evicts those that have been idle for `idleMs`. */
 export class StateCache {
   readonly entries = new Map<string, Entry>();
   readonly #clock: ShardClock;
@@ -17,7 +17,8 @@ export class StateCache {
   #isClosed = false;
 
   /**
-   * `mayEvict` is called for each entry that was idle for `idleMs`. If it returns true, the entry is always evicted.
+   * `mayEvict` is called for each entry that has been idle for `idleMs`. Returning true always evicts the entry, so the
+   * callback may update its own bookkeeping at that point.
    */
   constructor(clock: ShardClock, idleMs: number, mayEvict: (key: string, entry: Entry) => boolean) {
     this.#clock = clock;

@@ -1,21 +1,21 @@
 import type { StoredActor } from './store.ts';
 
-/** The states of one shard as one call sees them. Its methods throw or reject with a Refusal. */
+/** Gives one actor call access to the actor states of its shard. The methods throw or reject with a Refusal. */
 export interface Session {
-  /** Loads for calls take priority over loads for alarms. */
+  /** Reads an actor's state. A read for an alarm (`isForAlarm`) has lower priority than a read for a call. */
   read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined>;
   /**
    * Writes a key's state, or deletes the key if `state` is undefined. If the write is queued behind a backlog and has
    * not been sent by `sendByMs`, it fails, so that its caller gets an error before it times out.
    */
   write(key: string, state: StoredActor | undefined, sendByMs: number): void;
-  /** Resolves when all that was read and written so far is known to be current and durable. */
+  /** Resolves once this session's reads so far are known to be current, and its writes so far are durable. */
   confirm(): Promise<void> | undefined;
 }
 
-/** Where an open shard keeps its states. */
+/** The storage for the actor states of one open shard. */
 export interface States {
-  /** The session for a call that starts now. */
+  /** Returns the Session through which a new actor call reads and writes state. */
   session(): Session | Promise<Session>;
   /** Called when another host may have written the states. */
   distrust?(): void;

@@ -1,4 +1,4 @@
-// The caller's side: an object whose methods make calls.
+// The caller's side of actors. A stub is a proxy object that turns each method call into a request to the actor.
 import type { ShardCallOptions, Shards } from '../index.ts';
 import { ACTOR_HOOKS, type CallHooks } from '../util/actor-hooks.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
@@ -30,10 +30,10 @@ const DEFAULT_LIMITS: Limits = { timeoutMs: CALL_TIMEOUT_MS };
 const NAME = Symbol('name');
 const KEY = Symbol('key');
 
-/** Makes the calls of one name. */
+/** Creates the stubs for all actors of one name (one actor definition), and sends their calls. */
 export class Stubs {
   readonly #shards: Shards;
-  /** The methods, if this member is a host. */
+  /** The actors' methods, by name. They are known only if this member hosts these actors. */
   readonly #methods: ReadonlyMap<string, unknown> | undefined;
   /**
    * The default call options of each method. They are frozen and reused, because ask() validates frozen options only
@@ -51,8 +51,9 @@ export class Stubs {
   }
 
   /**
-   * Whether this property of a stub stands for an actor's method. Names that JavaScript and its tools look up on any
-   * object do not, such as `then`. A name like `toString` counts only if it is a known method of these actors.
+   * True when this property of a stub should be treated as a method of the actor. It is false for RESERVED_METHODS such
+   * as `then`, which JavaScript and its tools look up on any object. For a name of Object.prototype, such as
+   * `toString`, it is true only if the actors are known to define that method.
    */
   isMethod(property: string): boolean {
     if (property in Object.prototype) return this.#methods?.has(property) === true;

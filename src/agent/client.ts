@@ -42,7 +42,7 @@ export interface AskOptions {
 
 /** Asks an agent over HTTP, as any program can. */
 export class AgentClient {
-  /** The agent's address, for messages. */
+  /** The agent's address, as shown in error messages. */
   readonly at: string;
   readonly #where: RequestOptions;
   readonly #token: string | undefined;
@@ -192,7 +192,10 @@ export class AgentClient {
   }
 }
 
-/** An address without a scheme has the same defaults as --http: this machine, and the agent's port. */
+/**
+ * Converts an agent's address to a URL. In an address without a scheme, the host defaults to 127.0.0.1 and the port to
+ * HTTP_PORT, as for --http.
+ */
 export function urlOf(address: string): string {
   if (/^https?:\/\//i.test(address)) return address;
   const parts = parseAddressParts(address);

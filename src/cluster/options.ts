@@ -46,8 +46,9 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly seeds?: S | undefined;
   /**
-   * True: resolve only when a seed lists this node, and reject with ERR_JOIN_FAILED when none does. Needs
-   * `seeds`. A node that is its own only seed starts alone. Default false: keep trying in the background.
+   * If true, `Cluster.start()` resolves only once a seed lists this node as a member, and rejects with ERR_JOIN_FAILED
+   * if no seed does. Needs `seeds`. A node whose only seed is itself starts alone. Default false: keep trying in the
+   * background.
    */
   readonly requireJoin?: boolean | undefined;
   /**
@@ -57,8 +58,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
   readonly joinTimeoutMs?: number | undefined;
   /**
    * The preset of tuning values for a kind of network (docs/tuning.md). Default 'fast', which detects failures with a
-   * ring of heartbeats. The default is 'lan' instead when `tuning` sets failure detection times only for SWIM's probes,
-   * and none for that ring.
+   * ring of heartbeats. Exception: if `tuning` sets the timing of SWIM's probes but not that of the heartbeat ring, the
+   * default is 'lan'.
    */
   readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */
@@ -77,9 +78,9 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    */
   readonly zone?: string | undefined;
   /**
-   * Your own protocols over the cluster (docs/layers.md). Each module exports one as its default. It runs in
-   * the engine's thread, so it continues while the application is busy. `options` must be plain data. All
-   * members that take part need the layer.
+   * Your own protocols over the cluster, called layers (docs/layers.md). Each `module` has a layer as its default
+   * export. A layer runs in the engine's thread, so it continues while the application is busy. `options` must be plain
+   * data. Every member that takes part in the protocol must load the layer.
    */
   readonly layers?: readonly { readonly module: string | URL; readonly options?: unknown }[] | undefined;
   /**
@@ -98,9 +99,12 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    *   3. `verifyIncoming: true` (or omitted): from now on plain text is refused.
    */
   readonly verifyIncoming?: boolean | undefined;
-  /** With `keys`: true (default) encrypts what is sent, false sends plain text (round 1 in `verifyIncoming`). */
+  /**
+   * Whether to encrypt outgoing messages when `keys` is set: true (default) encrypts them, false sends plain text. Use
+   * false while turning on encryption in a running cluster (see `verifyIncoming`).
+   */
   readonly verifyOutgoing?: boolean | undefined;
-  /** Separates clusters that share a network, at most 255 bytes. Default none. */
+  /** A label of at most 255 bytes that keeps clusters on the same network apart. Default none. */
   readonly label?: string | undefined;
   /**
    * "a.b.c.d/len" or IPv6: accept only members from these networks, and drop packets and streams from other
@@ -109,7 +113,10 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
   readonly allowedCidrs?: readonly string[] | undefined;
   /** Protocol version of memberlist, 1 to 5. Default 2. */
   readonly protocolVersion?: number | undefined;
-  /** Version range of the application. Default all 0; with `serfPool` those of Serf. */
+  /**
+   * The range of versions of the application's own protocol that this node announces (memberlist's delegate versions).
+   * Default all 0; with `serfPool` those of Serf.
+   */
   readonly delegateVersions?: { readonly min: number; readonly max: number; readonly current: number } | undefined;
   /**
    * True: be a member of a pool of Serf or Consul agents. The node sends and understands Serf's join and
@@ -174,14 +181,14 @@ export interface RuntimeSettings {
    * the address, because another machine has the same host name.
    */
   readonly naming: 'given' | 'host' | 'address';
-  /** undefined: the first free default port. */
+  /** The address to listen on. If undefined, the node uses the default port, or the next free one. */
   readonly bind: HostPort | undefined;
   readonly advertise: HostPort | undefined;
   readonly seeds: readonly string[];
   readonly profile: ProfileName;
   readonly tuning: Partial<TuningValues>;
   readonly meta: Uint8Array;
-  /** '' = none. */
+  /** The zone of this node; '' if it has none. */
   readonly zone: string;
   readonly layers: readonly LayerModule[];
   readonly keys: readonly Uint8Array[];
@@ -205,7 +212,10 @@ export interface RuntimeSettings {
   readonly probeEvents: boolean;
 }
 
-/** The options that cannot be sent to another thread. A cluster with a worker thread can use only `lookUp`. */
+/**
+ * The options that contain functions, and so cannot be sent to a worker thread. All except `lookUp` therefore require
+ * thread 'inline'.
+ */
 export interface RuntimeHooks {
   readonly lookUp?: SeedLookup;
   readonly transport?: Transport;

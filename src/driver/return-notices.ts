@@ -5,7 +5,10 @@ import type { RejoinPort } from './rejoin-port.ts';
  * to list them as alive again.
  */
 const HOLD_MS = 1000;
-/** About this many members notify each returned member, so that one notice arrives whatever the size of the cluster. */
+/**
+ * Each member sends its notice with a probability chosen so that a returned member gets about this many in total,
+ * whatever the size of the cluster. That is enough for at least one to arrive.
+ */
 const TELLERS = 8;
 
 /**

@@ -1,11 +1,11 @@
 /**
- * Byte offsets of every arena, the single source for the TypeScript twins. `native/kernels/layout.hpp` has
- * the same numbers, and test/kernels/abi.test.ts compares the two. docs/internals/boundary.md explains
- * the design.
+ * The byte offsets within every arena, which is the block of memory that holds a kernel's state. All TypeScript kernels
+ * take their offsets from here. `native/kernels/layout.hpp` has the same numbers, and test/kernels/abi.test.ts compares
+ * the two. docs/internals/boundary.md explains the design.
  *
- * Rules for all arenas: little-endian; sections are aligned to 8 bytes; links are indices (slot + 1, so that
- * zeroed memory means "none"); new and freed memory is zero. "Relative" offsets count from the start of a
- * heap section, so that an arena can grow by copying sections.
+ * Rules for all arenas: little-endian; sections are aligned to 8 bytes; links are indices (slot + 1, so that zeroed
+ * memory means "none"); new and freed memory is zero. "Relative" offsets count from the start of a heap section, so
+ * that an arena can grow by copying sections.
  */
 
 export const LAYOUT_VERSION = 5;
@@ -47,18 +47,13 @@ export const HEADER = {
 } as const;
 export const HEADER_BYTES = 64;
 
-/** The largest block of a heap. */
+/** The size of the largest block that can be allocated from an arena's heap, bytes. */
 export const BLOCK_BYTES_MAX = 2048;
 
-/**
- * A heap of byte blocks inside an arena. `heads` has one u32 word for each size of block. The word starts
- * the list of free blocks of its size: it is the relative offset + 1 of the first free block, whose first
- * u32 links to the next one in the same form. The rest of a free block is zero.
- */
 
 /**
- * Longest hash chain of an interner. Ordinary strings make chains of at most ten; longer ones consist of strings that
- * somebody made to collide.
+ * The maximum length of a hash chain in an interner. Ordinary strings make chains of at most ten entries, so only
+ * deliberate hash collisions reach this limit.
  */
 export const CHAIN_MAX = 64;
 /** The result of intern() for a string whose hash chain is full. Never an id. */
@@ -66,6 +61,9 @@ export const CROWDED = 0xffffffff;
 
 /**
  * The layout of an Interner's arena, in order: header (64 bytes), sub-header (64 bytes), heads, buckets, entries, heap.
+ *
+ * `heads` holds the heap's free lists, one u32 per block size: the relative offset + 1 of the first free block. The
+ * first u32 of a free block links to the next one in the same way, and the rest of the block is zero.
  */
 export const INTERNER = {
   bucketCount: 64, // power of two, >= 2 x capacity
@@ -79,7 +77,12 @@ export const INTERNER = {
   headsOffset: 128,
   bucketsOffset: 192, // u32 per bucket: id of the chain head, 0 = none
 } as const;
-/** The entry of id i is at entriesOffset + (i - 1) * INTERNER_ENTRY.stride. */
+/**
+ * The layout of an interner's entry. The entry of id i is at entriesOffset + (i - 1) * INTERNER_ENTRY.stride.
+ *
+ * `hash64` (u64) caches the keyed hash of the string, which is calculated on first use. It is valid while the entry's
+ * `hashEpoch` equals the interner's.
+ */
 export const INTERNER_ENTRY = {
   hash: 0,
   next: 4,
@@ -90,10 +93,6 @@ export const INTERNER_ENTRY = {
   hash64: 24,
   stride: 32,
 } as const;
-/**
- * hash64 (u64) is the keyed hash of the bytes, calculated at the first request. It is valid while hashEpoch
- * equals that of the interner.
- */
 
 /**
  * The layout of a PacketCodec's arena, in order: header (64 bytes), sub-header (64 bytes), packets, records, bytes
@@ -163,6 +162,9 @@ export const RECORD_FLAG = {
 /**
  * The layout of a MemberTable's arena, in order: header (64 bytes), sub-header (128 bytes), journal, out, picks, rows,
  * order, slotOf.
+ *
+ * Three of these sections are plain u32 arrays. `order` is the probe list, with HEADER.live entries. `slotOf` holds
+ * slot + 1 for each name id. `picks` holds the slots that sample() has chosen.
  */
 export const TABLE = {
   selfSlot: 64, // slot + 1 of the local member, 0 = none yet
@@ -216,7 +218,7 @@ export const JOURNAL = {
   stride: 32,
   entries: 128,
 } as const;
-/** The effects of merge() and similar calls, one record per visible effect. */
+/** The layout of a change record. merge() and similar calls write one for each visible effect on a member. */
 export const CHANGE = {
   kind: 0, // u8: CHANGE_KIND
   prevStatus: 1, // u8
@@ -275,14 +277,22 @@ export const ROW_COPY = {
   profileBytes: 10,
   words: 11,
 } as const;
-/**
- * Three sections are plain u32 arrays. `order` is the probe list, with `live` entries. `slotOf` holds slot + 1 for each
- * name id. `picks` holds the slots that sample() has chosen.
- */
 
 /**
  * The layout of a BroadcastQueue's arena, in order: header (64 bytes), sub-header (128 bytes), requests, packets,
  * finished, items, entries, order x 2, index, heap, in, out.
+ *
+ * Three sections of the queue's arena are plain u32 arrays:
+ *
+ * - `finished` holds the tokens of messages that have left the queue.
+ * - `order` holds a list of entry indices for each lane. A list has at most 2 x capacity entries, and is sorted when a
+ *   packet is filled.
+ * - `index` is a hash table from key to entry + 1, with linear probing. The search for a key begins at bucket
+ *   `(key x 0x9e3779b1 mod 2^32) >> (32 - log2(indexBuckets))`.
+ *
+ * `heap` holds the message bytes in order of arrival, with holes where entries were removed. When its end is reached,
+ * it is compacted. So an allocation never fails for lack of a free block of the right size. Entries use at most three
+ * quarters of the heap, so compaction moves at most three bytes per queued byte.
  */
 export const QUEUE = {
   nextId: 64, // f64, starts again at 1 when the queue is empty
@@ -326,7 +336,7 @@ export const REQUEST_FLAG = {
   /** The receiver understands hearsay's rumor messages. Others get a plain user message. */
   extended: 1,
 } as const;
-/** A filled packet. `length` 0 = nothing to send. */
+/** The layout of the descriptor of a packet that fill() has built. A `length` of 0 means there is nothing to send. */
 export const QUEUE_PACKET = { offset: 0, length: 4, parts: 8, reserved: 12, stride: 16 } as const;
 export const QUEUE_ENTRY = {
   key: 0, // name id of the member that it is about; 0 = never replaced
@@ -342,12 +352,6 @@ export const QUEUE_ENTRY = {
   previous: 36, // entry + 1 of the previous block in the heap
   stride: 40,
 } as const;
-/**
- * The heap of the queue contains message bytes in the order of their arrival, with holes where entries have
- * left. Entries use at most three quarters of it. When the end is reached, the blocks are moved together.
- * This costs at most three moved bytes per queued byte, and it never fails because a block of the right size
- * is missing.
- */
 /** An item handed to enqueue(). */
 export const QUEUE_ITEM = {
   key: 0,
@@ -356,19 +360,10 @@ export const QUEUE_ITEM = {
   token: 12,
   prefix: 16,
   lane: 20,
-  /** u16: number of transmits that count as already made */
+  /** u16: the initial value of the message's transmit counter. */
   transmits: 22,
   stride: 24,
 } as const;
-/**
- * Three sections of the queue's arena are plain u32 arrays:
- *
- * - `finished` holds the tokens of messages that have left the queue.
- * - `order` holds a list of entry indices for each lane. A list has at most 2 x capacity entries, and is sorted when a
- *   packet is filled.
- * - `index` is a hash table from key to entry + 1, with linear probing. The search for a key begins at bucket
- *   `(key x 0x9e3779b1 mod 2^32) >> (32 - log2(indexBuckets))`.
- */
 
 /**
  * The layout of a Digest's arena, in order: header (64 bytes), sub-header (64 bytes), items, ranges, own cells, their
@@ -387,11 +382,11 @@ export const DIGEST = {
   itemsOffset: 128,
 } as const;
 /**
- * The layout of an item, which is the hash of one row (see Digest in contract.ts). It consists of a u32 state half and
- * a u32 name half. A state half of 0 means that the row is not compared, and a name half of 0 that it is free.
+ * The layout of a digest item, which is the 64-bit hash of one member row (see Digest in contract.ts). It has two u32
+ * halves, `state` and `name`. If `state` is 0, the row is left out of comparisons. If `name` is 0, the row is free.
  *
- * Three other sections need no layout constant. An entry of `ranges` is a u64 sum, an entry of `names` is a u32 name
- * half, and an entry of `lookup` is a u32 name half followed by u32 flags.
+ * Three other sections of the Digest's arena need no layout constant. An entry of `ranges` is a u64 sum. An entry of
+ * `names` is an item's `name` half. An entry of `lookup` is a `name` half followed by u32 flags.
  */
 export const DIGEST_ITEM = { state: 0, name: 4, stride: 8 } as const;
 /**
@@ -413,8 +408,8 @@ export const DELTA = {
   slotsOffset: 128,
 } as const;
 /**
- * A string to which later rows may refer. `offset` is relative to the last column (encode) or absolute in the
- * codec's arena (decode).
+ * An entry in the dictionary of a delta block. It locates a string that later rows may refer to instead of repeating
+ * it. When encoding, `offset` is relative to the `strings` column. When decoding, it is absolute in the codec's arena.
  */
 export const DELTA_ENTRY = { offset: 0, length: 4, stride: 8 } as const;
 export const DELTA_COLUMNS = 5;
@@ -426,12 +421,15 @@ export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, stri
  */
 export const DELTA_FLAG = {
   status: 3,
-  /** Reuses a status bit. If `ext` is set too, the row is alive, and its start time follows the capability flags. */
+  /**
+   * Shares a bit with `status`. When both `start` and `ext` are set, the bit is not a status: the member is alive, and
+   * its start time is encoded after its capability flags.
+   */
   start: 1,
   ip16: 4,
   samePort: 8,
   ext: 16,
-  /** Layers and versions. */
+  /** The member's layers and versions are the same as in the previous alive row, and so are omitted. */
   sameAbilities: 32,
   sameMeta: 64,
   sameIp: 128,

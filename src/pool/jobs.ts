@@ -19,7 +19,10 @@ export interface PoolInput {
 /** The result of a job: an opened message, the reason why it cannot be opened, or a packed message. */
 export type PoolOutput = OpenOutcome | { readonly packed: Uint8Array };
 
-/** The largest answer that is decoded without the pool, bytes. That is a member list of about 15,000 members. */
+/**
+ * The largest response that is decoded on the calling thread instead of in the pool, bytes. A member list of about
+ * 15,000 members has this size.
+ */
 export const ANSWER_BYTES_MAX = 2 * 1048576;
 
 const coders = new Map<BackendName, Coders>();

@@ -6,7 +6,7 @@ import type { Offer, OfferOutcome } from './messages.ts';
 import type { Presence } from './presence.ts';
 import { isSameStorage } from './storage.ts';
 
-/** What offers need from their host. */
+/** What the class Offers needs from the shard host that owns it. */
 export interface OfferPort {
   readonly hasLease: boolean;
   mayServe(): boolean;
@@ -59,8 +59,8 @@ export class Offers {
     const copies = this.#copies;
     const presence = this.#presence;
     const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
-    // An offer is late if it was made before the latest claim that we know of (see Claims). Its sender may have given
-    // the offer up since, and that claim may have made the sender serve its copy again.
+    // An offer is late if its generation is older than the latest that we know of. Since then, the sender may have
+    // given up on the offer, and resumed serving its copy of the shard through a newer claim (see Claims).
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
     if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
@@ -90,15 +90,16 @@ export class Offers {
     const { id, epoch, lineage, isSuspended } = own;
     const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
     const { keepsOwn } = choice;
-    // One copy may be the older one (the original) and have answered no call, while the other has answered some. The
-    // original then loses. Treat that as a conflict only for a singleton, or if there is a `merge` callback. Otherwise
-    // drop the original silently, because reporting it as lost would only be noise.
+    // Special case: the older copy (the original) has answered no call, but the newer copy has. The original then
+    // loses, although it may hold state. Treat this as a conflict if there is a `merge` callback or the shard is a
+    // singleton. Otherwise drop the original silently, because reporting it as lost would only be noise.
     const savesOriginal =
       (copies.canMerge || this.#context.record.count === SINGLETON) &&
       (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));
     const isConflict = choice.isConflict || savesOriginal;
     if (isSuspended && !offered.isDoubt) own.revive(offered.epoch);
-    // put() increments the shard's version, so that a running survey notices that the offered copy has come here.
+    // put() increments the shard's version. A host that is currently asking all hosts for their shards (see Claims)
+    // then notices that the offered copy has moved here.
     copies.put(own);
     copies.distrust(own);
     if (!state) return true;
@@ -114,8 +115,8 @@ export class Offers {
     own.state = merged ?? winner;
     own.isStateLost = false;
     own.lineage = isOwnKept ? extend(own.lineage, offered.lineage.answered) : extend(offered.lineage, lineage.answered);
-    // Give the surviving copy the older of the two origins. If a duplicate of the original arrives later, it then no
-    // longer counts as the original, and is not merged a second time.
+    // Give the surviving copy the earlier `origin` (creation generation) of the two. A duplicate of the original that
+    // arrives later then no longer looks older than the survivor, and so is not merged a second time.
     if (savesOriginal) own.lineage = { ...own.lineage, origin: Math.min(lineage.origin, offered.lineage.origin) };
     if (isConflict && loser && !merged) copies.reportLoss({ id, reason: 'conflict', state: loser });
     return true;

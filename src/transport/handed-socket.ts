@@ -8,7 +8,7 @@ import type { StreamConnection } from './stream-connection.ts';
 let readBuffer: Uint8Array | undefined;
 const READ_BYTES = 64 * 1024;
 
-/** The stream of a descriptor that another thread has detached. It does not keep the process alive. */
+/** A stream over a socket's file descriptor that another thread has handed over. It does not keep the process alive. */
 export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'destroy'> {
   readonly #socket: Socket;
   #onData: (chunk: Uint8Array) => void = () => {};

@@ -12,11 +12,11 @@ export interface NativeUdpSocket {
   send(memory: Uint8Array, count: number): number;
   /** Reads failed sends from the socket's error queue into the ring, one descriptor each. Returns the count. */
   errors(ring: Uint8Array): number;
-  /** With `writable` 1, the socket also reports when sending is possible. */
+  /** Pass 1 to have the socket also report when it becomes writable, and 0 to stop that. */
   watch(writable: number): number;
   /** Runs the heartbeat table in this memory (heartbeat-layout.ts). Call it only once. */
   keepHeartbeats(memory: Uint8Array, rows: number, packetBytes: number, firstIp: number): void;
-  /** Sets the heartbeat table's timer again. */
+  /** Reschedules the heartbeat table's timer. Call this when the table's `wakeMs` or its clock has changed. */
   planHeartbeats(): void;
   /**
    * Turns on the fast path for this row of the heartbeat table: receive() then applies common datagrams to the member
@@ -24,9 +24,9 @@ export interface NativeUdpSocket {
    */
   useTable(row: number, table: object): void;
   /**
-   * Tells the socket how to open and seal the datagrams that it handles itself (the fast path). A null `cipher` means
-   * no encryption. A cipher that the addon has not created turns the fast path off. The socket answers pings only if
-   * `nonces` is the state of a nonce source.
+   * Tells the socket how to decrypt and encrypt the datagrams that it handles itself (the fast path). A null `cipher`
+   * means no encryption. Any other `cipher` must come from the addon, or the fast path is turned off. The socket
+   * answers pings only if `nonces` holds the state of a nonce generator.
    */
   useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array): void;
   ref(): void;

@@ -14,7 +14,7 @@ export const REDIRECT: unique symbol = Symbol.for('hearsay.shards.redirect');
 
 /** The value of the ACTOR_HOOKS option of a call. */
 export interface CallHooks {
-  /** Names the call in errors. */
+  /** Returns a description of the call, for error messages. */
   describe(key: string): string;
   /**
    * Extracts the result from an answer. If the answer is an error, it throws the HearsayError with which the call
@@ -23,7 +23,7 @@ export interface CallHooks {
   decode(answer: string, key: string): unknown;
 }
 
-/** The value of the ACTOR_HOOKS option of a host. `Shard` is the result of `gain`. */
+/** The value of the ACTOR_HOOKS option of a host. `Shard` is the type that the host's `gain` callback returns. */
 export interface HostHooks<Shard = unknown> {
   /** Called once, while the host is created. */
   attach(port: HostPort): void;
@@ -36,13 +36,13 @@ export interface HostHooks<Shard = unknown> {
     /** Returns whether the store works. The store is probed unless the answer is already known. */
     check(): boolean | Promise<boolean>;
   };
-  /** Names a call in warnings. */
+  /** Returns a description of a call, for warnings. */
   describe(key: string, data: string): string;
   /** The shard is about to close, so the calls that have not begun should be redirected. */
   release(shard: Shard): void;
   /** Called when a second copy of the shard has turned up, so another host may have written its actors' states. */
   distrust(shard: Shard): void;
-  /** The number of actors in what `lose` has returned. */
+  /** Counts the actors in a shard's serialized state, as returned by the host's `lose` callback. */
   countActors(state: Uint8Array): number;
 }
 
@@ -59,7 +59,7 @@ export interface HostPort {
   warn(code: WarningCode, message: string, fields?: object): void;
 }
 
-/** How the store of a host reports to its shards. */
+/** What the actors' store client gets from the shard host: timers, and ways to report the store's status. */
 export interface StorePort {
   /** Resolves after `ms`. It never resolves once the cluster has stopped. */
   pause(ms: number): Promise<void>;
@@ -68,7 +68,7 @@ export interface StorePort {
   warn(kind: string, message: string, error?: unknown): void;
   /** Notes the duration of an operation. */
   observe(ms: number): void;
-  /** Returns false when the other hosts use another store. */
+  /** Announces the id of the store that this host uses. Returns false when the other hosts use a different store. */
   setIdentity(identity: number): boolean;
   /** Reports why the host cannot use its store. Pass undefined when it can. */
   setError(message: string | undefined): void;

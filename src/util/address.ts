@@ -71,7 +71,7 @@ export function parseIp(text: string): Uint8Array | undefined {
   return text.includes(':') ? parseV6(text) : parseV4(text);
 }
 
-/** The parts that an address names. */
+/** The host and port of an address text. Either may be missing. */
 export interface AddressParts {
   /** The host, without IPv6 brackets. It is '' for the text `:8600`, and undefined for `8600`. */
   readonly host: string | undefined;

@@ -1,4 +1,4 @@
-/** The alarms of one host of actors. The counters run since its start. */
+/** Statistics on the actor alarms of one host. The counters are totals since the host started. */
 export interface AlarmStats {
   /** Runs of the handler that were committed. */
   readonly succeeded: number;
@@ -6,6 +6,6 @@ export interface AlarmStats {
   readonly failed: number;
   /** By how long the most overdue alarm is late, ms; 0 when no alarm is overdue. */
   readonly overdueMs: number;
-  /** Present while an alarm waits for its retry, or is 10 s overdue. */
+  /** A description of the problem, present while an alarm is waiting for a retry or is 10 s overdue. */
   readonly problem?: string;
 }

@@ -37,7 +37,10 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
 
-  /** @internal `bytesOf` says how much of `capacityBytes` an entry takes; a single entry always fits. */
+  /**
+   * @internal `bytesOf` returns an entry's size, which counts towards `capacityBytes`. An empty buffer accepts an entry
+   * of any size.
+   */
   constructor(
     capacity: number,
     onClose: () => void,

@@ -55,7 +55,7 @@ export function parseInteger(value: unknown, min: number, max: number): number |
   return number !== undefined && Number.isInteger(number) && number >= min && number <= max ? number : undefined;
 }
 
-/** A string as it is, or the text of a number or boolean that was written without quotes. */
+/** Returns a string unchanged. Converts a number or boolean to a string, because it may be unquoted text. */
 export function parseText(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   return typeof value === 'boolean' || Number.isFinite(value) ? String(value) : undefined;

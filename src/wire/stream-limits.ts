@@ -8,7 +8,10 @@ export interface StreamLimits {
   readonly decompressedBytes: number;
   /** The maximum number of node states in one push/pull. */
   readonly nodes: number;
-  /** The minimum average size of a node state, bytes. The names of its fields alone take 40. */
+  /**
+   * A push/pull is refused if its node states average fewer bytes than this. In a real node state, the field names
+   * alone take 40 bytes.
+   */
   readonly nodeBytesMin: number;
   /** The maximum size of the user state of a push/pull, and of the payload of a user message. */
   readonly userBytes: number;

@@ -10,7 +10,7 @@ import {
   rollbackCode,
 } from './pool.ts';
 
-/** Limits of one statement: the number of its operations, and the total length of their states. */
+/** Limits of one batched statement: the number of operations, and the total characters of the actor states in it. */
 export const BATCH_OPERATIONS_MAX = 256;
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 /** How often waiting operations are checked, ms. */
@@ -22,7 +22,7 @@ const TICK_MS = 50;
 const LANES = 2;
 /** A statement that hits a conflict is retried without a pause, up to this many times. */
 const QUICK_TRIES = 3;
-/** Each later try follows a pause, which doubles each time up to this limit, ms. */
+/** Retries after the first QUICK_TRIES are preceded by a pause, which doubles each time up to this limit, ms. */
 const PAUSE_MAX_MS = 400;
 /**
  * Maximum number of tries on connections that turn out to be dead. Each failed try removes one dead connection from the
@@ -51,7 +51,10 @@ export interface Statement<Item> {
   characters?(item: Item): number;
 }
 
-/** The deadlines of one operation of the store, which may take several statements. */
+/**
+ * The deadlines of one store operation, which may take several statements. `sendMs` is the deadline for sending a
+ * statement, and `endMs` the deadline for its result.
+ */
 export interface Due {
   readonly sendMs: number;
   readonly endMs: number;
@@ -69,7 +72,7 @@ interface Batch {
   readonly name: string;
   operations: Operation[];
   characters: number;
-  /** The failed tries, and the error of the last. */
+  /** The number of failed tries so far. `error` is the error of the latest one. */
   readonly tries: number;
   readonly error?: unknown;
   readonly notBeforeMs: number;
@@ -84,13 +87,13 @@ export function dueIn(timeoutMs: number): Due {
 }
 
 /**
- * Sends the operations of all stores that share one pool. Operations of the same kind and name are batched into one
- * statement.
+ * Sends the operations of all stores that share one pool. Operations with the same Statement and the same `name`
+ * argument are batched into one SQL query.
  */
 export class Batcher {
   static readonly #byPool = new WeakMap<PostgresPool, Batcher>();
   readonly #pool: PostgresPool;
-  /** The oldest first. */
+  /** The batches that are waiting to be sent, oldest first. */
   readonly #unsent = new Set<Batch>();
   /** The batches that can still accept more operations. */
   #open: Batch[] = [];
@@ -111,7 +114,7 @@ export class Batcher {
     return batcher;
   }
 
-  /** Resolves with the row of this operation. */
+  /** Adds an operation to a batch. Resolves with the operation's result row once the batch has run. */
   run<Item>(statement: Statement<Item>, name: string, item: Item, due: Due): Promise<Row | undefined> {
     let batch = this.#open.find((open) => open.statement === statement && open.name === name);
     if (!batch) {

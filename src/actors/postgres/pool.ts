@@ -7,7 +7,7 @@ export interface PostgresPool {
 }
 
 export interface Connection extends PostgresPool {
-  /** With `isBroken` the connection is closed. */
+  /** Returns the connection to the pool, or closes it if `isBroken` is true. */
   release(isBroken: boolean): void;
 }
 

@@ -20,7 +20,7 @@ export interface RequestHead {
   readonly method: string;
   /** Path and query as they were sent. */
   readonly target: string;
-  /** Names in lower case. */
+  /** The headers, with their names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /** True when the request came over the agent's unix socket. */
   readonly isLocalSocket: boolean;
@@ -59,7 +59,7 @@ export class Gate {
     this.replaceTokens(access.tokens ?? []);
   }
 
-  /** The tokens that count from now on. */
+  /** Replaces the set of valid tokens. */
   replaceTokens(tokens: readonly string[]): void {
     this.#tokens = tokens.map(digest);
   }

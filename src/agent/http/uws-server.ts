@@ -222,7 +222,10 @@ class Client {
     this.#end = end;
   }
 
-  /** Calls `take` once, unless the client goes before. */
+  /**
+   * Reads the request body and calls `take` once: with the body, or with an HttpError if it exceeds `maxBytes` or
+   * `maxMs`. `take` is not called if the client disconnects first.
+   */
   onBody(maxBytes: number, maxMs: number, take: (body: Uint8Array | HttpError) => void): void {
     const pieces: Uint8Array[] = [];
     let length = 0;
@@ -295,7 +298,7 @@ class Client {
     });
   }
 
-  /** Disconnects a client that takes nothing for too long. */
+  /** Restarts the timer that disconnects the client if it reads nothing for `#stallMs`. */
   #awaitWritable(): void {
     clearTimeout(this.#stall);
     this.#stall = setTimeout(() => this.#response.close(), this.#stallMs);

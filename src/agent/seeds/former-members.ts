@@ -57,8 +57,8 @@ export class FormerMembers implements Source {
   }
 
   /**
-   * Pings the former members, and returns the addresses at which a member of the saved name answers. The other
-   * addresses are left out, because they may belong to another cluster by now.
+   * Pings the members of the last run, and returns the addresses that answer under their saved member name. Any other
+   * address may belong to another cluster by now, so it is left out.
    */
   async find(): Promise<string[]> {
     // Stop looking for the former members once we know another member, but never on the first attempt. A successful
@@ -78,8 +78,8 @@ export class FormerMembers implements Source {
   }
 
   /**
-   * Chooses the members to remember. Failed members fill any remaining places, because an agent that is cut off sees
-   * all members as failed.
+   * Picks random members to remember, preferring live ones. Failed members are eligible too, because an agent that is
+   * cut off sees all members as failed.
    */
   #choose(): void {
     if (!this.#file || this.#cluster.isStopped) return;

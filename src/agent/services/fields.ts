@@ -16,7 +16,7 @@ import { joinedObject } from '../input/syntax.ts';
 import type { Warn } from '../input/text.ts';
 import { withoutUnit } from '../settings/kinds.ts';
 
-/** Who wrote a definition. */
+/** Where a definition comes from (a file or an HTTP client), which decides how it is read and what it may contain. */
 export interface Author {
   /**
    * Whether script checks are allowed. Over HTTP they are not, because anybody who reaches the port could then run
@@ -134,7 +134,10 @@ export class Fields {
     this.#problems.push(problem);
   }
 
-  /** `what`: what the object is, for the message. */
+  /**
+   * Call this after reading all known fields. Throws ERR_ARGUMENT_INVALID if any field was invalid or unknown. `what`
+   * names the kind of object in the error message.
+   */
   finish(what: string): void {
     for (const { name } of this.#values.values()) {
       const meant = closest(name, this.#known);
@@ -161,8 +164,8 @@ export class Fields {
 }
 
 /**
- * Finds the element of a list or object that makes `read` refuse it, and returns its place, such as `[2]` or `.rack`.
- * If there is no such element, it returns the whole value.
+ * Finds the first element of a list or object that `read` rejects. Returns its place, such as `[2]` or `.rack`, and the
+ * element. If no single element is at fault, it returns '' and the whole value.
  */
 function wrongPart(value: unknown, read: (value: unknown) => unknown): [place: string, part: unknown] {
   const object = joinedObject(value);

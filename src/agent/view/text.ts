@@ -7,13 +7,13 @@ const TEXT_MAX = 200;
 /** The beginning of the data as text; undefined when it is binary. */
 export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
-  // Text has no control characters below the tab.
+  // Treat the data as binary if it has a control character below tab (9).
   if (start.some((byte) => byte < 9)) return undefined;
   // Cutting the data may have split a multi-byte character. StringDecoder leaves such an incomplete character out.
   return new StringDecoder().write(start);
 }
 
-/** `mail:25`. */
+/** Formats a service instance as `name:port`, such as `mail:25`, or as just the name if it has no port. */
 export function instanceText({ name, port }: Instance): string {
   return port === 0 ? name : `${name}:${port}`;
 }

@@ -7,7 +7,7 @@ import { EXIT_FAILED } from '../options.ts';
 import { complain, printJson, printLines } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
-/** Commands that make the agent do one thing. */
+/** Builds the command `hearsay join`. */
 
 export function joinCommand(): Command {
   return clientCommand(

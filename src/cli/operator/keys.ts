@@ -14,7 +14,7 @@ const PATH = '/v1/operator/keyring';
 const IN_SETTINGS =
   'Put the new key into the settings of all members, too: one that starts with the old key is locked out. Agents with --keys-file have done so.';
 
-/** These commands are about the keys of all members, not only of the agent. */
+/** Builds the command `hearsay keys`. Its subcommands act on the keys of all members, not only on the agent's. */
 export function keysCommand(): Command {
   const list = clientCommand(
     'list',
@@ -71,7 +71,7 @@ ${IN_SETTINGS}`,
     );
 }
 
-/** How each step is asked for. */
+/** The HTTP method and path of each key operation. */
 const STEPS = {
   rotate: ['POST', '/v1/hearsay/keyring/rotate'],
   install: ['POST', PATH],

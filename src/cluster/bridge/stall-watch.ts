@@ -3,7 +3,7 @@ import type { Clock } from '../../util/clock.ts';
 /** Indexes into the shared memory: the number of answers, and whether an answer is overdue. */
 const ANSWERS = 0;
 const OVERDUE = 1;
-/** Bytes of this memory. */
+/** The size of the memory that the engine's thread and the application's thread share, bytes. */
 export const STALL_WATCH_BYTES = 8;
 
 /**
@@ -60,7 +60,8 @@ export class StallWatch {
   }
 
   #decide(): void {
-    // Set the flag before the check: a concurrent answer then either sees the flag or is seen by the check.
+    // Set OVERDUE before checking for an answer, to avoid a race. If the application answers at this moment, either it
+    // sees the flag and reports its recovery, or #isAnswered() sees its answer.
     Atomics.store(this.#shared, OVERDUE, 1);
     if (this.#isAnswered()) {
       Atomics.store(this.#shared, OVERDUE, 0);

@@ -17,7 +17,7 @@ export interface NearestOptions {
   readonly filter?: ((member: Member) => boolean) | undefined;
 }
 
-/** Chooses the nearest of some members, as far as their distances are known. */
+/** A function that picks the nearest of `members`. Members whose distance is unknown rank last. */
 type Choose = (members: readonly Member[], distances: Distances) => Member[];
 
 /** Pairs the name of each member with its round trip from this node, in ms. */
@@ -25,7 +25,9 @@ export function pairsOf({ names, rttMs }: Distances): [string, number][] {
   return names.map((name, i) => [name, rttMs[i] as number]);
 }
 
-/** Checks the arguments of nearest(). Throws ERR_ARGUMENT_INVALID. */
+/**
+ * Validates the arguments of nearest(), and returns the function that picks the members. Throws ERR_ARGUMENT_INVALID.
+ */
 export function nearestArguments(count: number, options: NearestOptions): Choose {
   const { filter = () => true } = optionsArgument(options, { filter: AS_IS });
   if (!isIntegerWithin(count, 1, Number.MAX_SAFE_INTEGER)) {
@@ -44,7 +46,7 @@ export function nearestArguments(count: number, options: NearestOptions): Choose
   };
 }
 
-/** Round trips to the other zones, ms, by name. Empty for a member without a zone. */
+/** The round-trip time to each other zone, ms, by zone name. Empty if this node has no zone. */
 async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> {
   if (zoneOf(cluster.self.meta) === undefined) return new Map();
   const lines = await callLayer(cluster, 'zones', 'lines');

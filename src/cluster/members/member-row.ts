@@ -38,7 +38,7 @@ export class MemberRow implements MemberInfo {
   declare member: object | undefined;
   declare private decodedName: string | undefined;
 
-  /** `bytes` is bytesOfCopies(words). */
+  /** `bytes` must be a view of the same memory as `words` (see bytesOfCopies()). `at` is the row's index in `words`. */
   constructor(words: Int32Array, bytes: Buffer, at: number) {
     this.words = words;
     this.bytes = bytes;

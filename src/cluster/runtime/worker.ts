@@ -10,7 +10,10 @@ import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
 import { NodeRuntime } from './runtime.ts';
 import type { WorkerInput } from './worker-bridge.ts';
 
-/** The thread of an engine: a NodeRuntime whose commands and reports are sent as messages. */
+/**
+ * The entry point of the engine's worker thread. It runs a NodeRuntime, which exchanges commands and reports with the
+ * application's thread as messages.
+ */
 export function runEngineThread(): void {
   const port = parentPort;
   if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');

@@ -7,7 +7,7 @@ const EVENTS_KEPT = 1500;
 const TIMELINES_KEPT = 500;
 const MINUTE = 60_000;
 
-/** Names one suspicion of one member. */
+/** Returns a unique key for a suspicion: the member's name and `startedAt`. */
 export function keyOf({ name, startedAt }: Suspicion): string {
   return `${name} ${startedAt}`;
 }
@@ -35,13 +35,13 @@ export class Picture {
   summary: Summary;
   /** When the agent sent its last message, by the agent's clock. */
   at: number;
-  /** Ids of the members whose state the last change has set. */
+  /** Ids of the members whose state was set by the most recent Change. */
   turned: readonly number[] = [];
-  /** When the last of the snapshot's minutes ends. */
+  /** The time of the snapshot, from which the keys of `minutes` are counted. */
   readonly minutesTo: number;
   /**
-   * The event counts of each minute. The key says how many minutes after `minutesTo` that minute ends. `minutesTo` is
-   * the time of the snapshot, so the snapshot's last hour has the keys -59 to 0, and later minutes have positive keys.
+   * The event counts per minute. Key k is the minute that ends k minutes after `minutesTo`. So the hour before the
+   * snapshot has the keys -59 to 0, and later minutes have positive keys.
    */
   readonly minutes: Map<number, Minute>;
 

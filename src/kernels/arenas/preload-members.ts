@@ -36,7 +36,7 @@ function preloadGroup(group: readonly EngineKernels[]): void {
   for (let slot = 0; slot < count; slot++) slotOf[words[(slot * ROW.stride + ROW.nameId) >>> 2] as number] = slot + 1;
   const digests = digestsOf(words);
   for (const [i, { table, queue }] of group.entries()) {
-    // This member's alive message no longer needs to be gossiped.
+    // Drop the member's own alive message from its gossip queue, because all tables will already list the member.
     queue.invalidate(words[(i * ROW.stride + ROW.nameId) >>> 2] as number);
     install({ table, names, rows, order, slotOf, digests }, i);
   }
@@ -81,7 +81,8 @@ export function preloadMembersLike(source: EngineKernels, others: readonly Engin
     if (words[(slot * ROW.stride + ROW.profileId) >>> 2] !== profileId)
       throw new Error('hearsay: preloadMembersLike() takes members that the source knows as they announce themselves');
     install({ table, names, rows, order, slotOf, digests }, slot);
-    // The table already had one reference to its own row.
+    // Each table in `others` was counted above as a new reference to every name and profile. This table already
+    // referred to its own, so undo the double count.
     addReferences(names, nameId, -1);
     addReferences(profiles, profileId, -1);
   }
@@ -99,7 +100,7 @@ interface Installation {
 
 const DIGESTS = [TABLE.nameDigest, TABLE.stateDigest, TABLE.secondNameDigest, TABLE.secondStateDigest] as const;
 
-/** The DIGESTS of rows that are all alive. */
+/** Computes the member table's checksums, in the order of DIGESTS. All `rows` must be of alive members. */
 function digestsOf(rows: Uint32Array): Uint32Array {
   const sums = new Uint32Array(DIGESTS.length);
   for (let at = 0; at < rows.byteLength; at += ROW.stride) {

@@ -99,7 +99,7 @@ export function writeAlive(
   return writeMember(rows, names, profiles, rows.at(slot), nameId, incarnation, true, out, at + 1);
 }
 
-/** Writes a suspect or a dead message. `from` is in `source`. */
+/** Writes a suspect or a dead message. The accuser's name is the `fromLength` bytes at offset `from` in `source`. */
 export function writeAccusation(
   type: number,
   source: Uint8Array,
@@ -121,7 +121,7 @@ export function writeAccusation(
   return writeRaw(out, to, names.u8, names.offsetOf(nameId), names.lengthOf(nameId));
 }
 
-/** A node state, or with `isAlive` the fields of an alive message. */
+/** Encodes a member's row as a push/pull node state or, if `isAlive` is true, as the body of an alive message. */
 function writeMember(
   rows: MemberRows,
   names: JsInterner,

@@ -39,7 +39,7 @@ export interface BroadcastRequest {
   /** The data is a batch of messages (wire/batch.ts). Default false. */
   readonly isBatch?: boolean;
   readonly wantsReport: boolean;
-  /** Each member gets our messages with this option in the order in which we send them. Default false. */
+  /** If true, every member receives the message in sending order, relative to our other ordered ones. Default false. */
   readonly isOrdered?: boolean;
   /**
    * Set when the message comes from a leaf: the message's id and the leaf's name. Such a message fits into one part.
@@ -47,7 +47,7 @@ export interface BroadcastRequest {
   readonly leaf?: { readonly id: string; readonly name: string };
 }
 
-/** The answer of the command `send` when it wants a report. */
+/** The result of the command `send` when its request has `wantsReport` set. */
 export interface BroadcastResult extends Tally {
   /** Zones that cannot be reached. Their members count as silent. */
   readonly lostZones: readonly string[];
@@ -210,7 +210,7 @@ export class Broadcast implements Layer {
       finished: (tally) => {
         if (!wantsReport) return;
         const lostZones = zones?.others().filter((zone) => zones.lost.has(zone)) ?? [];
-        // This member itself does not count.
+        // Subtract 1 from `delivered`, because the tally includes this member's delivery to itself.
         answer({ ...tally, delivered: tally.delivered - 1, lostZones } satisfies BroadcastResult);
       },
     });
@@ -229,8 +229,8 @@ export class Broadcast implements Layer {
   }
 
   /**
-   * Sends a message that originates here. It is never refused: the windows of Outgoing bound the number of such
-   * messages.
+   * Starts broadcasting a message that originates at this member. It needs no capacity check, because the send windows
+   * of Outgoing already limit how many such messages are in flight.
    */
   #begin(own: OwnMessage): Forwarder {
     // List the fields in the same order as in a parsed message, so that V8 sees one object shape.
@@ -270,7 +270,8 @@ export class Broadcast implements Layer {
     }
     const known = this.#forwarders.get(message.id);
     if (message.kind === KIND.message) {
-      // Known messages and long ones skip the backlog. Long ones come on streams, which the transport paces.
+      // Handle duplicates and long messages at once, and pass the rest through the backlog. Long messages need no
+      // pacing by the backlog, because they arrive on streams, which the transport paces.
       if (known !== undefined || message.data.length > PACKET_BYTES_MAX) this.#accept(from, message);
       else if (!this.#backlog.add(nowMs, from, message)) this.#port.refuse();
     } else if (known !== undefined) {
@@ -311,13 +312,13 @@ export class Broadcast implements Layer {
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
-    // This runs for most probe acks, so it exits cheaply: when no timer is due, there is no recent message to list.
+    // This runs for most probe acks, so skip the digest when possible: if no timer is set, we hold no recent message.
     return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#forwarders);
   }
 
   /**
-   * Requests the messages that the digest in a probe ack shows to be missing. A message can miss this member when a
-   * forwarder's member list does not contain it yet.
+   * Handles a probe ack, whose `digest` lists the recent messages that `member` has. Requests those that we lack. We
+   * can miss a message when the member that should have forwarded it to us did not know us yet.
    */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
     for (const id of missingFrom(nowMs, digest, this.#forwarders))
@@ -392,7 +393,7 @@ export class Broadcast implements Layer {
       this.#idle.add(forwarder);
       forwarder.shrink();
     } else {
-      // Mark the forwarder as active again, because one that was done may have been asked to cover more members.
+      // An idle forwarder becomes active again when it is asked to forward its message to more members.
       this.#idle.delete(forwarder);
       this.#active.add(forwarder);
       this.#wakeAt(forwarder.dueMs);

@@ -11,7 +11,7 @@ export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3,
 /** How a member has answered. */
 export const OUTCOME = {
   answer: 0,
-  /** The data is the text of an error. */
+  /** The request failed. The answer's data is the error message. */
   error: 1,
   /** The member does not answer such requests; the data is the reason. */
   unable: 2,
@@ -34,7 +34,7 @@ const REPEAT_MS = 500;
  * request.
  */
 const GONE_MS = 50;
-/** Longer data is sent over a stream. */
+/** The most request data that is sent in a packet, bytes. Longer data is sent over a stream. */
 export const PACKET_DATA_MAX = 1024;
 
 /** Argument of the command `ask`. */
@@ -107,7 +107,10 @@ export class Asker {
     this.#port = port;
   }
 
-  /** Starts asking members. It does not throw. The result is an Error when too many calls are running. */
+  /**
+   * Sends a request to the members in `to`, and later calls `done` with their answers. It never throws: when too many
+   * calls are running, `done` gets an Error.
+   */
   ask(
     nowMs: number,
     { to, requestKind, data, timeoutMs }: AskRequest,

@@ -12,7 +12,10 @@ import { encodeTopicEvent, isFrame } from './frame.ts';
  * been discarded.
  */
 export const TOPIC_IDS_MAX = 16_384;
-/** The size of this layer's digest on an ack: ten entries. The rest of the ack is left to the layers of programs. */
+/**
+ * The space on a probe ack for this layer's list of recent messages (its digest), bytes. That is ten entries, which
+ * leaves the rest of the ack to user-defined layers.
+ */
 const DIGEST_BYTES = 100;
 
 /** Argument of the command `deliver`: a message that the layer `messages` has received. */
@@ -89,8 +92,9 @@ class Topics implements Layer {
   #open(): Layer {
     if (this.#tree) return this.#tree;
     const { view } = this.#port;
-    // Shorten the ordering wait after a join. A new member never gets the ordered messages that were sent before the
-    // sender knew it, and would otherwise hold all later ones for the full timeout.
+    // Shorten the wait for a missing ordered message if it may date from around a join. A new member never gets the
+    // messages that were sent before their sender knew it. It would otherwise hold back all later messages until the
+    // full timeout.
     const ordered = new OrderedReceiver((sentMs) => sentMs < view.membersChangedMs + view.newsMs);
     this.#tree = new Broadcast(treePortOf(this.#port), this.#queue, ordered);
     return this.#tree;
@@ -114,7 +118,7 @@ function treePortOf(port: LayerPort): LayerPort {
     },
     emit: (body, from) => port.emit(encodeTopicEvent('tree', body), from),
     sendPlainBroadcast: () => {},
-    // Members without topics get none of these messages.
+    // Pass true to check only the members that run this layer, because the others never get these messages.
     allReadBatches: () => port.allReadBatches?.(true) === true,
     deliverBatch: (id, origin, batch) => {
       if (!isNew(id, origin, countEntries(batch, (start, end) => isFrame(batch, start, end)) > 0)) return false;
@@ -123,7 +127,8 @@ function treePortOf(port: LayerPort): LayerPort {
     },
     deliverBroadcast: (id, origin, frame) => {
       if (!isNew(id, origin, isFrame(frame))) return false;
-      // The origin may have joined a moment ago, so it need not be in our table. Events carry only its name.
+      // Our own address is only a placeholder, because the event carries just the origin's name. We do not look the
+      // origin up, because it may have just joined and not be in our table yet.
       port.emit(frame, { name: origin, address: port.self.address });
       return true;
     },

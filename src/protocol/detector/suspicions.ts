@@ -18,8 +18,8 @@ import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs
 import { type EventOf, SUSPICION } from './transitions.ts';
 
 /**
- * Flap damping begins when many members have recently refuted their death, and never for fewer than this many. It makes
- * suspicions last longer for a while, which is needed when a partition heals.
+ * The minimum number of members that must have recently refuted their death for flap damping to begin. Flap damping
+ * makes suspicions last longer for a while, which is needed when a partition heals.
  */
 const RETURNS_MIN = 3;
 
@@ -91,8 +91,9 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // Use a fixed duration if the member is likely spoofed (see UnverifiedMembers). There are then so many suspects
-    // that no other member would confirm this suspicion, so it would last for the maximum time.
+    // If the member is probably fake (see UnverifiedMembers), use a fixed duration that does not depend on
+    // confirmations. Spoofing creates so many suspects that nobody would confirm this suspicion, and it would last for
+    // the maximum time.
     const fixedMs = unverified.isLikelySpoofed(slot)
       ? suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs)
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
@@ -159,8 +160,8 @@ export class Suspicions implements SuspicionTimers {
     const deferralMs = this.#deferralMs(nowMs, nowMs - dueMs, running);
     if (poll?.ackedBy !== undefined) {
       take(running, 'indirect ack');
-      // Send the suspicion to the prober that got an ack from the suspect. That prober passes the suspicion on, so the
-      // suspect can refute it, and the prober's answer to our next poll brings us the refutation.
+      // An indirect prober (`ackedBy`) has reached the suspect, so send the suspicion to that prober. It passes the
+      // suspicion on to the suspect, which refutes it. We then get the refutation in the prober's answer to a new poll.
       this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.ackedBy);
       poll.close();
       running.poll = this.#startPoll(nowMs, slot);
@@ -189,8 +190,8 @@ export class Suspicions implements SuspicionTimers {
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // If the poll was lost, many members have failed, probably including the slice leaders that would forward this
-    // declaration. So also send it to the probers that have answered, which are known to be alive.
+    // If the poll got no majority, many members have failed. They probably include the members that normally relay this
+    // dead declaration (SliceLeaders). So also send it directly to the probers that answered, which are alive.
     if (evidence === 0) poll?.announce();
   }
 
@@ -211,8 +212,8 @@ export class Suspicions implements SuspicionTimers {
   #mayHaveUnread(lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     const { config } = this.#context;
     if (suspicion.isPostponed) return false;
-    // A timer that is only slightly late justifies a deferral only if the poll still lacks votes, and #awaitsVotes()
-    // will not wait for them.
+    // Defer if the timer was more than `probeTimeoutMs` late. If it was only slightly late, defer only when the poll
+    // has no majority yet. An undecided poll is excluded, because #awaitsVotes() handles that case.
     const lacksVotes = poll?.isWon === false && !poll.isUndecided;
     return lateMs > config.probeTimeoutMs || (lacksVotes && isLateOnRing(config, lateMs));
   }

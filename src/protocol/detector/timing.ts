@@ -8,20 +8,20 @@ export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs 
 /** True when a round-robin timer fired so late that we must be busy. */
 export const isLateOnRoundRobin = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
 
-/** The time of a round-robin probe. It grows with the health score (Lifeguard). */
+/** The total duration of a round-robin probe. It grows with Lifeguard's local health score. */
 export const roundRobinProbeMs = (config: Config, score: number): number =>
   scaledProbeIntervalMs(Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1), score);
 
 /** If any packet has arrived within this time, we consider our network connection lossy, not dead. */
 export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalMs;
 
-/** How late a heartbeat may be. This is the usual lateness of heartbeats, `usualMs`, clamped to a range. */
+/** How late a heartbeat may arrive before it counts as missed: the usual lateness, `usualMs`, clamped to a range. */
 export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
   Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
 
 /**
- * True when a heartbeat is late by almost a whole interval. The expected heartbeat must then have been lost, and this
- * is the next one, so its delay says nothing about the usual lateness.
+ * True when a heartbeat is late by almost a whole interval. It is then really the next heartbeat, and the expected one
+ * was lost. So its delay must not go into the estimate of how late heartbeats usually are.
  */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
@@ -31,7 +31,7 @@ export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >
  */
 export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
 
-/** The interval between two probes of a successor that does not know us yet. */
+/** The interval between probes of a ring successor that sends no heartbeats because it does not know us yet. */
 export const AWAITS_LIST_MS = 2000;
 
 /**
@@ -55,10 +55,10 @@ export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs
  */
 export const confirmingMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
 
-/** The interval between the three pings of the stage `confirming`. */
+/** The interval between the three pings in a ring probe's stage `confirming` (see confirmingMs). */
 export const confirmingStepMs = (config: Config): number => Math.ceil(confirmingMs(config) / 3);
 
-/** The duration of the suspicion that follows the stage `confirming`. */
+/** The duration of a suspicion that follows a ring probe's stage `confirming`: the rest of `fastSuspicionMs`. */
 export const corroboratedMs = (config: Config): number => config.fastSuspicionMs - confirmingMs(config);
 
 /**
@@ -73,7 +73,10 @@ export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(c
  */
 export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
-/** True while a poll's request to a member of another zone is too recent to repeat: the vote may be on its way. */
+/**
+ * True when a vote request that was sent to another zone `ageMs` ago is too recent to repeat, because the vote may
+ * still be on its way.
+ */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
 
 /** How long to wait for further votes after a vote that took `tookMs`. Zero or negative if that vote was on time. */
@@ -81,22 +84,23 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
   Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);
 
 /**
- * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
- * unconfirmed declaration, which adds to the overload and makes further polls fail. The factor is 4 because a vote
- * waits for a CPU four times between our request and our reading of the answer. Each wait takes about as long as our
- * timer was late.
+ * Under overload, a suspicion waits this long for the next vote of its majority poll. Giving up early would add to the
+ * overload, because every member must itself check a dead declaration that has no majority. More polls would then fail.
+ *
+ * The factor is 4 because, between our request and our reading of the vote, a process has to wait for a CPU four times.
+ * Each wait takes about `lateMs`, the lateness of our own timer.
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
 /**
- * For this long, failed members still count towards the cluster size of which a poll needs a majority. They may be
- * alive on the other side of a partition.
+ * A poll needs a majority of the cluster. Failed members still count towards the cluster's size for this long, because
+ * they may be alive on the other side of a partition.
  */
 export const SIZE_KEPT_MS = 3_600_000;
 
 /**
- * When to check another member's suspicion: after this fraction of its shortest duration. Most wrong suspicions are
- * refuted sooner.
+ * How long to wait before we probe a member that another member suspects. `shortestMs` is the suspicion's minimum
+ * duration. Most wrong suspicions are refuted within this wait, and so need no probe.
  */
 export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
 
@@ -110,12 +114,13 @@ export const DAMPED_MS = 10_000;
 export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
 
 /**
- * Returns how long we check an accusation of a ring member. The check is long if an accusation has recently proved
- * wrong (`sinceAnswerMs`).
+ * Returns how long we probe a ring member that another member has accused, before we believe the accusation.
  *
- * It is short in a mass failure: when a live member has sent the dead declaration (`isCredible`), and another accused
- * member has just failed to answer us (`sinceSilenceMs`). No accuser wins its majority poll in a mass failure. So each
- * member checks a declaration before forwarding it, and longer checks would delay it at every hop.
+ * The check is long if some accusation has recently proved wrong (`sinceAnswerMs` ago).
+ *
+ * It is short in a mass failure. We assume one when a live member has sent the dead declaration (`isCredible`), and
+ * another accused member has just failed to answer us (`sinceSilenceMs` ago). In a mass failure no accuser gets a
+ * majority, so each member checks a declaration before forwarding it. Long checks would delay it at every hop.
  */
 export function ringCheckMs(
   config: Config,
@@ -131,7 +136,10 @@ export function ringCheckMs(
 export const crashStepMs = (config: Config, distanceMs: number, pings: number): number =>
   Math.ceil((config.ringTimeoutMs / 2 + distanceMs) / pings);
 
-/** A timer that fires this late shows that the whole process was paused. Shorter pauses are tolerated anyway. */
+/**
+ * A timer that fires this late shows that the whole process was paused. The failure detector tolerates shorter pauses
+ * without any extra allowance.
+ */
 export const PAUSE_MS = 400;
 
 /** The extra time for which a member may be silent, indexed by the 2-bit pause level that it announces. */

@@ -6,14 +6,17 @@ export const URGENCY = {
   passedOn: 1,
   /** Nobody else has this update yet. */
   own: 2,
-  /** Like passedOn and own, for members that are new to us. */
+  /** `joinPassedOn` and `joinOwn` are like `passedOn` and `own`, for an update about a member that is new to us. */
   joinPassedOn: 3,
   joinOwn: 4,
   /** Like passedOn, for a member that has failed or left. */
   gonePassedOn: 5,
 } as const;
 
-/** Bits that say where this member sends an update. 0 means nowhere, because other members deliver it to everybody. */
+/**
+ * Bit flags for where this member sends an update: into gossip, to the leaders of all member groups ("slices", see
+ * SliceLeaders), or to the members of its own slice. 0 means nowhere, because other members deliver it to everybody.
+ */
 export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 
 /** Sends each update to every member once, without waiting for gossip. Plain SWIM has no such path (GOSSIP_ONLY). */
@@ -28,7 +31,7 @@ export interface UrgentPath {
   send(nowMs: number, route: number, message: Uint8Array): boolean;
   /** Takes over the announcement of a new member. Returns false when the caller must route the update itself. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
-  /** Notes that we learned of this many members from a list. Other members announce them. */
+  /** Records `count` joins that we learned of from a member list. It does not announce them: other members do that. */
   noteJoins(nowMs: number, count: number): void;
 }
 

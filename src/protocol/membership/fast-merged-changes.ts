@@ -31,7 +31,7 @@ export class FastMergedChanges {
     this.#parts = parts;
   }
 
-  /** Returns false when there were none. */
+  /** Handles the unread changes in the member table's journal. Returns false when there were none. */
   apply(nowMs: number): boolean {
     const { context, watcher } = this.#parts;
     const { table } = context.kernels;
@@ -49,8 +49,9 @@ export class FastMergedChanges {
   }
 
   /**
-   * Handles the death or leave of a member that is not our ring neighbour or slice leader. It avoids reading the
-   * member's row, because with thousands of engines that read would be a cache miss.
+   * Handles the death or leave of a member that is neither our ring neighbour nor the leader of our member group (see
+   * SliceLeaders). It avoids reading the member's row, because with thousands of engines that read would be a cache
+   * miss.
    */
   #onGone(nowMs: number): void {
     const { context, events, updates } = this.#parts;

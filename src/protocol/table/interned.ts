@@ -97,7 +97,10 @@ interface KnownAttributes extends MemberAttributes {
   readonly word4: number;
 }
 
-/** Keeps profiles as objects, by id. So thousands of engines in a thread share one object per member. */
+/**
+ * Caches decoded member profiles (MemberAttributes) by interner id, so that thousands of engines in a thread share one
+ * object per member.
+ */
 export class Profiles {
   readonly #profiles: Interner;
   readonly #known: (KnownAttributes | undefined)[] = [];
@@ -155,7 +158,10 @@ export function keep<T>(known: (T | undefined)[], id: number, value: T | undefin
   known[id] = value;
 }
 
-/** An IPv4 address needs no comparison here, because the four profile words contain all of it. */
+/**
+ * True when the cached `profile` has the same IP as the profile bytes at `at`. An IPv4 address is not compared here,
+ * because the caller has already compared `word1` to `word4`, which contain all of it.
+ */
 function isIpAt(profile: MemberAttributes, u8: Uint8Array, at: number): boolean {
   if (u8[at + PROFILE.ipLength] === 4) return true;
   const { ip } = profile.address;

@@ -1,4 +1,4 @@
-// Named access to the broadcast queue's arena.
+// Accessors for the fields in the broadcast queue's memory (its arena), so that callers need no byte offsets.
 import type { BroadcastQueue } from '../../kernels/contract.ts';
 import { HEADER, QUEUE, QUEUE_ITEM, QUEUE_PACKET, QUEUE_REQUEST, REQUEST_FLAG } from '../../kernels/layout.ts';
 
@@ -12,7 +12,7 @@ const COUNTERS = {
   broadcastBytes: QUEUE.laneBytes1,
   heapBytes: QUEUE.heapBytes,
   stagingCapacity: QUEUE.inItemCapacity,
-  /** The number of broadcast tokens that the last call has reported as finished. */
+  /** How many tokens the last queue call has put into `finished`. Each identifies a message that left the queue. */
   finished: QUEUE.finishedCount,
   totalQueued: QUEUE.queuedCount,
   totalEvicted: QUEUE.evictedCount,

@@ -22,8 +22,8 @@ export class Shedding {
   }
 
   /**
-   * True when this tick should be skipped. `lateMs` is how late it is. Always false in the other profiles,
-   * which behave like memberlist.
+   * True when this tick, which is `lateMs` late, should be skipped. Only the profile 'fast' skips ticks, because the
+   * other profiles behave like memberlist.
    */
   sheds(lateMs: number): boolean {
     if (lateMs <= LATE_MS || this.#shed >= this.#ticksMax || !this.#context.self.isFast) {

@@ -19,10 +19,13 @@ export interface View {
   readonly versions: Readonly<Record<string, number>>;
   /** The value of the workload's counter. */
   readonly count: number;
-  /** Instance ids: `instances` are all that its registry offers, sorted. `ownInstances` are those it has registered. */
+  /**
+   * `instances` holds the ids of all service instances in this member's registry, sorted. `ownInstances` holds the ids
+   * of those that the member has registered itself.
+   */
   readonly instances: readonly string[];
   readonly ownInstances: readonly string[];
-  /** Its calls that have not settled. */
+  /** This member's calls that have neither resolved nor rejected yet. */
   readonly openCalls: readonly CallId[];
 }
 
@@ -37,13 +40,13 @@ export type Report =
   | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: ProcessId }
   /** The map has changed, by a local write or by replication. */
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
-  /** It is about to add 1 to the counter. */
+  /** The program is about to add 1 to the workload's counter. */
   | { readonly type: 'counted' }
   /** A member has just rejoined, and the registry still offers an instance that its previous process registered. */
   | { readonly type: 'ghost'; readonly instance: string }
   /** The program's keys.rotate() has resolved. `isHealthy` is true when it was called in a healthy cluster. */
   | { readonly type: 'rotated'; readonly key: string; readonly isComplete: boolean; readonly isHealthy: boolean }
-  /** Its keys after a rotation, as base64. */
+  /** The member's encryption keys after a rotation, as base64. */
   | { readonly type: 'keys'; readonly keys: readonly string[] }
   /** The registry has stopped offering an instance while this member was cut off from all others. */
   | { readonly type: 'dropped'; readonly instance: string }
@@ -58,7 +61,7 @@ export type Entry = { readonly atMs: number } & (
   | { readonly type: 'rollCall'; readonly calls: readonly CallId[]; readonly processIds: readonly ProcessId[] }
 );
 
-/** The version of a deleted key. A deletion is the last write of its key. */
+/** The version that is recorded for a deleted key. It is the highest, because a deleted key is never written again. */
 export const DELETED = Number.MAX_SAFE_INTEGER;
 
 export function nameOf(processId: ProcessId): string {

@@ -3,7 +3,7 @@ import type { MapChange } from '../../state/replicated-map.ts';
 import { textOf } from '../../util/bytes.ts';
 import type { Cells } from './model.ts';
 
-/** The name of the one set, register and counter in each map. */
+/** Each map in the test has one set, one register and one counter. All three have this name. */
 export const CRDT = 'crdt';
 /**
  * The buffer capacity of the `subscribe()` loop. It is far smaller than a burst of changes, to test that a consumer
@@ -11,7 +11,7 @@ export const CRDT = 'crdt';
  */
 const CAPACITY = 4;
 
-/** Everything that a program can read of a map. */
+/** Reads a map's whole content as "cells": one text for each key, each set element, the register and the counter. */
 export function readCells(map: ClusterMap): Map<string, string> {
   const cells = new Map<string, string>();
   for (const [key, value] of map.entries()) cells.set(`shared/${key}`, textOf(value));
@@ -56,7 +56,7 @@ export class Mirror {
   async #follow(map: ClusterMap): Promise<void> {
     for await (const change of map.subscribe({ capacity: CAPACITY })) {
       const id = idOf(change);
-      // A change of a counter or a register does not carry the whole of its state.
+      // A change event of a counter or a register has only part of its state, so read the whole value from the map.
       const isPart = change.space === 'counter' || change.space === 'register';
       const value = isPart ? readCells(map).get(id) : change.value && textOf(change.value);
       if (value === undefined) this.#cells.delete(id);

@@ -4,7 +4,7 @@ import type { SimulationOptions } from '../options.ts';
 import { Simulation } from '../simulation.ts';
 import type { TrialParameters } from './parameters.ts';
 
-/** What happens to a simulated cluster. */
+/** A scenario that can be run on a simulated cluster. */
 export interface Playable {
   /** Throws when a guarantee is broken. */
   run(): void;
@@ -16,7 +16,10 @@ export interface Playable {
 
 type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest' | 'packetDigest'>;
 
-/** Makes the simulation of a trial. `outcomeOf` reports how it ended; `error` is undefined when it passed. */
+/**
+ * Creates the simulation for a trial. After the run, call the returned `outcomeOf` to build the trial's result, with
+ * `error` undefined if the trial passed.
+ */
 export function stage(
   setup: SimulationOptions,
   { backend, trace }: TrialOptions,
@@ -82,9 +85,9 @@ export interface TrialOptions {
 
 /** The result of a trial. */
 export interface TrialReport {
-  /** What was drawn from the seed. */
+  /** The trial's parameters, which were chosen at random from the seed. */
   readonly parameters: TrialParameters;
-  /** Further drawn parameters, for people. */
+  /** Further randomly chosen parameters, as human-readable text. */
   readonly details?: readonly string[];
   /** What went wrong; undefined when nothing did. */
   readonly problem: string | undefined;

@@ -21,8 +21,8 @@ import { MAP_LIMIT } from '../../kernels/layout.ts';
  */
 export interface StateEntry {
   /**
-   * Identity in the store, 1 to KEY_BYTES_MAX bytes. It includes the namespace of an owner, in a form that
-   * the store chooses.
+   * The record's unique key, 1 to KEY_BYTES_MAX bytes. If the record is in an owner's namespace, the store encodes that
+   * namespace into the key.
    */
   readonly key: Uint8Array;
   /** The writer: name and generation of a node in one text, at most WRITER_BYTES_MAX bytes of UTF-8. */
@@ -40,7 +40,7 @@ export interface StateEntry {
   readonly counter: number;
   /** Kind of the record, u8. Only the store knows its meaning (value, tombstone, ...). */
   readonly kind: number;
-  /** At most VALUE_BYTES_MAX bytes in an exchange. */
+  /** The record's value. To be exchanged, it must have at most VALUE_BYTES_MAX bytes. */
   readonly value: Uint8Array;
 }
 
@@ -71,8 +71,9 @@ export interface WriterVersion {
 }
 
 /**
- * A sender's claim about coverage. It means: "Together with the entries that I have sent, you have all of my records of
- * `writer` with a sequence in (from, to]." If the receiver's coverage already reaches `from`, it grows to `to`.
+ * A sender's statement: "Together with the entries that I have sent, you have all of my records of `writer` with a
+ * sequence in (from, to]." If the receiver has covered all sequences up to `from` (see WriterVersion), it extends its
+ * coverage to `to`.
  */
 export interface Cover {
   readonly writer: string;
@@ -121,7 +122,7 @@ export interface ReconcileStore {
   readonly hash?: MessageHash;
   readonly index: HashIndexView;
   readonly log: WriterLogView;
-  /** The records in the order in which they last changed here. Needed by peel-back and checksum-first. */
+  /** The records in the order of their last local change. Only the strategies peel-back and checksum-first need it. */
   readonly recent?: RecentView;
   /** The record in a slot that an index has returned. */
   read(slot: number): StateEntry;
@@ -158,25 +159,26 @@ export interface HashIndexView {
   /** A u32 that identifies the hash key. The sums of two stores can be compared only if their ids are equal. */
   readonly keyId: number;
   /**
-   * Writes the sum of a range to `out`. This takes constant time for ranges of at least one bucket (2 to 4 records).
-   * For a smaller range, it scans the bucket.
+   * Writes the RangeSum of the records in the range (`prefix`, `depth`) to `out`. This takes constant time if the range
+   * spans at least one bucket of the index (2 to 4 records). A smaller range needs a scan of its bucket.
    */
   sum(prefix: number, depth: number, out: RangeSum): void;
   /**
-   * Calls `visit` with each slot of a range and its fingerprint, in no special order, until it returns false.
+   * Calls `visit` for each record in the range, in no special order, until it returns false. `low` and `high` are the
+   * halves of the record's fingerprint.
    */
   visit(prefix: number, depth: number, visit: (slot: number, low: number, high: number) => boolean): void;
 }
 
-/** Slots by writer and sequence. */
+/** An index of a store's records (their slots) by writer and sequence number. */
 export interface WriterLogView {
   /** Number of known writers. */
   readonly writers: number;
-  /** Sum of the hashes of (writer, max, gc). Equal versions have equal sums. */
+  /** A checksum of all WriterVersions: the sum of the hashes of their (writer, max, gc). */
   readonly sum: RangeSum;
   /**
-   * True when the coverage of some writer has so many gaps, caused by lost rumors, that a digest of versions cannot
-   * list them all. Comparing versions would then resend everything after the last listed gap.
+   * True when lost rumors have left so many gaps in the sequences received from some writer that a message with our
+   * WriterVersions cannot list them all. Comparing versions would then resend everything after the last listed gap.
    */
   readonly isGappy: boolean;
   version(writer: string): WriterVersion | undefined;
@@ -191,7 +193,7 @@ export interface WriterLogView {
 
 /** The slots in the order in which their records last changed here. */
 export interface RecentView {
-  /** Stamp of the newest change. The next one is larger. */
+  /** The number ("stamp") of the newest change. Each change gets a larger stamp than the one before. */
   readonly stamp: number;
   /** Calls `visit` with the slots whose stamp is below `before`, newest first, until it returns false. */
   visitBefore(before: number, visit: (slot: number, stamp: number) => boolean): void;
@@ -270,7 +272,7 @@ export interface Conversation {
   next(nowMs: number): Uint8Array | undefined;
 }
 
-/** More consecutive messages than this are refused. */
+/** The maximum number of messages that a peer may send without waiting for an answer. Further ones are refused. */
 export const WINDOW_MAX = 256;
 
 export interface ConversationOptions {

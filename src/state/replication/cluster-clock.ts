@@ -19,7 +19,10 @@ const ROUND_TRIP_MAX_MS = 2000;
  * members' names then break the tie.
  */
 const SAME_AGE_MS = 250;
-/** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
+/**
+ * PAUSE_MS is the minimum time between two votes. REPEAT_MS is the interval at which we vote again while the majority
+ * disagrees with our machine's clock, or no member has answered.
+ */
 const PAUSE_MS = 1000;
 const REPEAT_MS = 10_000;
 /** The maximum number of members that one call of haveAllAnswered() asks. */
@@ -51,7 +54,7 @@ interface Ballot {
   /** `machineMs` is the clock of the member's machine. `usedMs` is the possibly corrected time that its maps use. */
   readonly machineMs: number;
   readonly usedMs: number;
-  /** Since when the member has used its present time base, on our monotonic clock. */
+  /** When the member's time last jumped, or else when the member started, on our monotonic clock. */
   readonly sinceMs: number;
 }
 
@@ -115,7 +118,10 @@ export class ClusterClock {
     return this.#vote !== undefined || (this.#peers.size > 0 && !Number.isFinite(this.#votedMs));
   }
 
-  /** True when our latest stamps may be wrong, and a vote is about to show whether they are. */
+  /**
+   * True when our latest timestamps may be wrong because we accepted a clock jump that no member has confirmed, and the
+   * vote that will check it is running or pending.
+   */
   awaitsVote(nowMs: number): boolean {
     return this.#hasFollowed && (this.#vote !== undefined || this.#peers.size === 0 || this.dueMs <= nowMs);
   }
@@ -253,9 +259,9 @@ export class ClusterClock {
 }
 
 /**
- * Chooses the time that most machines agree on. There may be no majority, for example when two members disagree. It
- * then follows the member that has gone the longest without a jump of its time (`sinceMs`). So a member whose clock has
- * jumped, or that has just started, adopts the other's time.
+ * Returns the time that a majority of the machines agree on. If there is no majority, for example when two members
+ * disagree, it returns the time of the member that has gone the longest without a jump (`sinceMs`). So a member whose
+ * clock has jumped, or that has just started, adopts the other member's time.
  */
 function choose(own: Ballot, others: readonly Ballot[], electorate: number): number {
   const all = [own, ...others];

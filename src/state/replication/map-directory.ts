@@ -8,9 +8,11 @@ import { recordKey, SPACE } from '../store/record.ts';
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
 export const DIRECTORY = 'hearsay.maps';
 /**
- * The directory's options. Its gossip interval equals the registry's, so that the first records of both maps share a
- * packet. It compares tombstones rarely, because it has almost none. It skips routine exchanges where the ring's
- * heartbeats already compare its checksum, so it costs an idle member no packets.
+ * The options of the directory map. Its gossip interval equals that of the service registry's map, so that the first
+ * records of both maps share a packet. Tombstones are compared rarely, because the directory has almost none.
+ *
+ * `reliesOnRing` skips routine anti-entropy exchanges while ring heartbeats already compare the map's checksum. So the
+ * directory costs an idle member no packets.
  */
 export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
   ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),
@@ -29,7 +31,7 @@ const KEY = bytesOf('maps');
  */
 export class MapDirectory {
   readonly #store: MapStore;
-  /** When we opened our maps, by their ids. */
+  /** The time at which this member opened each of its maps, by map id. */
   readonly #own = new Map<number, number>();
 
   constructor(store: MapStore) {

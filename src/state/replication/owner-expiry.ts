@@ -11,8 +11,8 @@ const NAMES_MAX = 1024;
 interface Absence {
   sinceMs: number;
   /**
-   * True when `sinceMs` is the real time of the owner's end: we saw it end, or a member that saw it has told us.
-   * Otherwise `sinceMs` is when we noticed its absence.
+   * True when `sinceMs` is when the owner really failed or left, as seen by us or by a member that told us. Otherwise
+   * `sinceMs` is only when its absence was noticed.
    */
   isExact: boolean;
   isExpired: boolean;
@@ -47,7 +47,7 @@ export class OwnerExpiry {
     this.#port = port;
   }
 
-  /** Notes a change of a peer. `wasLive` is true when we knew it as live until now. */
+  /** Call this when a peer's status has changed. `wasLive` is true when the peer was live before the change. */
   notePeer(nowMs: number, name: string, wasLive: boolean): void {
     if (this.#absent.has(name) || (!this.#port.hasMap(name) && this.#store.isOwner(name)))
       this.review(nowMs, name, wasLive);
@@ -86,7 +86,7 @@ export class OwnerExpiry {
     }
   }
 
-  /** The request for the times at which owners ended; undefined when we know all of these times. */
+  /** Encodes a request that asks when the owners in `#unsure` failed or left. Returns undefined if there are none. */
   request(): Uint8Array | undefined {
     if (this.#unsure.size === 0) return undefined;
     const names = [...this.#unsure].slice(0, NAMES_MAX);
@@ -112,7 +112,7 @@ export class OwnerExpiry {
     return out.toBytes();
   }
 
-  /** Takes a member's answer. Returns false when it cannot be read. */
+  /** Updates the owners' departure times from a member's answer to request(). Returns false if it is malformed. */
   hear(nowMs: number, answer: Uint8Array): boolean {
     const ages = readList(answer, (input) => [readName(input), input.varint(), input.u8() === 1] as const);
     for (const [name, ageMs, isExact] of ages ?? []) {
@@ -135,9 +135,11 @@ export class OwnerExpiry {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
     const peer = this.#port.peers.get(owner);
     if (!peer?.isLive) return false;
-    // The owner's current process wrote the records if their generation (when their writer opened the map) is not
-    // before its start. Also return true once the old records have expired here, so that we accept this owner's records
-    // again. If another member then sends us old ones, their generation gives them away.
+    // A writer's generation is the time at which it opened the map. So the owner's current process wrote the records if
+    // their generation is not before `startedMs`.
+    //
+    // Also return true once the old records have expired here, so that we accept records from this owner again. If
+    // another member later sends us old records, we still recognize them by their generation.
     return absence?.isExpired === true || this.#store.generationOfOwner(owner) >= (peer.startedMs ?? 0);
   }
 

@@ -49,8 +49,8 @@ export class Retransmission {
   }
 
   /**
-   * Notes that our streams have been delivered. The answer may come as a packet and get lost, so `reminder` is the
-   * packet that asks for it again.
+   * Call this once our messages have been delivered over streams. The peer's answer may come as a packet and get lost,
+   * so this schedules `reminder`, a packet that asks the peer to repeat its answer.
    */
   sentStreams(nowMs: number, reminder: Uint8Array): void {
     if (this.#isStreaming) this.sentPacket(nowMs, reminder);

@@ -5,8 +5,8 @@ import { baseTimeOf, decodeValue, expiryOf, type RecordKey, SPACE } from './reco
 import { KIND } from './record-table.ts';
 
 /**
- * True when `a` replaces `b`: the later stamp wins, then the writer's name, then its sequence, then kind and
- * bytes. This order is total, so all stores choose the same record.
+ * True when `a` replaces `b`. The later timestamp wins. Ties are broken by writer name, then sequence, then kind, then
+ * the value's bytes. This order is total, so all stores choose the same record.
  */
 export function supersedes(a: StateEntry, b: StateEntry): boolean {
   if (a.timeMs !== b.timeMs) return a.timeMs > b.timeMs;

@@ -81,7 +81,7 @@ export class RecordTable {
     return this.findAt(this.hash.position, key);
   }
 
-  /** Like find(), for the key of a record, whose hash position may already be known. */
+  /** Like find(), for the key of `entry`. It reuses the key's hash if the entry has been hashed already. */
   findOf(entry: StateEntry): number {
     this.hash.ofKeyOf(entry);
     return this.findAt(this.hash.position, entry.key);
@@ -134,7 +134,7 @@ export class RecordTable {
     return this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.kind] ?? 0;
   }
 
-  /** Position of a record's key in the index. */
+  /** The position of a record in the hash index, which is the upper 32 bits of its key's hash. */
   position(slot: number): number {
     return this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.position] ?? 0;
   }
@@ -188,7 +188,7 @@ export class RecordTable {
     return target;
   }
 
-  /** Removes a record. This does not change coverage. */
+  /** Removes a record. The writer log still counts the record's sequence as received ("covered", see WriterVersion). */
   drop(slot: number): void {
     this.#release(slot);
     (this.#pages[slot >>> PAGE_BITS] as Page).numbers[(slot & MASK) * NUMBER.stride + NUMBER.sequence] = 0;

@@ -46,7 +46,7 @@ export class RecordKey {
     this.restAt = restAt;
   }
 
-  /** The owner, or the name of a counter, set or register. Empty in the shared space. */
+  /** The key's group: the name of its owner, or of its counter, set or register. Empty for a shared key. */
   get group(): Uint8Array {
     return this.space === SPACE.shared ? EMPTY : this.bytes.subarray(GROUP_AT, this.restAt);
   }
@@ -55,12 +55,12 @@ export class RecordKey {
     return this.space === SPACE.shared ? '' : recurringText(this.bytes, GROUP_AT, this.restAt);
   }
 
-  /** An id for all records of its group, as the key of a Map. */
+  /** A string that identifies this key's space and group, for use as a Map key. */
   get groupId(): string {
     return recurringLatin1(this.bytes, 0, this.restAt);
   }
 
-  /** Key within the group. */
+  /** The part of the key that follows the group. */
   get rest(): Uint8Array {
     return this.bytes.subarray(this.restAt);
   }
@@ -84,7 +84,7 @@ export function parseKey(key: Uint8Array): RecordKey | undefined {
   return restAt > key.length ? undefined : new RecordKey(key, restAt);
 }
 
-/** The lowest key of a group, which identifies the group. */
+/** Builds a key with only a space and a group, and an empty rest. It is the lowest key of that group. */
 export function groupKey(space: Space, group: Uint8Array): RecordKey {
   const key = recordKey(space, group, EMPTY);
   return new RecordKey(key, key.length);
@@ -102,7 +102,7 @@ export function writerOf(node: string, generation: number, isOwn: boolean): stri
 /** Caches the last call of nodeOf(), because each rule that checks a record calls it again. */
 const last = { writer: '', node: '' };
 
-/** The node of a writer. */
+/** Extracts the node's name from a writer name (`node#generation`). */
 export function nodeOf(writer: string): string {
   if (writer !== last.writer) {
     last.writer = writer;
@@ -111,7 +111,7 @@ export function nodeOf(writer: string): string {
   return last.node;
 }
 
-/** The generation of a writer; NaN when it has none. */
+/** Extracts the generation from a writer name (`node#generation`); NaN when it has none. */
 export function generationOf(writer: string): number {
   return Number.parseInt(writer.slice(writer.lastIndexOf('#') + 1), 36);
 }
@@ -121,7 +121,7 @@ export function tagOf(writer: string, sequence: number): Uint8Array {
   return bytesOf(`${writer}@${sequence.toString(36)}`);
 }
 
-/** Writer and sequence of a tag. */
+/** Parses a tag (`writer@sequence`), which identifies one write. */
 export function dotOf(tag: Uint8Array): { readonly writer: string; readonly sequence: number } {
   const text = textOf(tag);
   const at = text.lastIndexOf('@');
@@ -129,7 +129,7 @@ export function dotOf(tag: Uint8Array): { readonly writer: string; readonly sequ
   return { writer: text.slice(0, Math.max(0, at)), sequence: Number.isSafeInteger(sequence) ? sequence : 0 };
 }
 
-/** The rest of the key for an element of a set. */
+/** Encodes the part of a set element's key that follows the set's name: element length (u16 LE), element, tag. */
 export function elementKey(element: Uint8Array, tag: Uint8Array): Uint8Array {
   return concatBytes([Uint8Array.of(element.length & 255, element.length >>> 8), element, tag]);
 }
@@ -182,7 +182,7 @@ export interface RecordValue {
   readonly payload: Uint8Array;
 }
 
-/** Maximum size in bytes of a head. */
+/** The maximum size of a value's head (the flags, expiry time and `base` stamp before the payload), bytes. */
 export const VALUE_HEAD_BYTES = 20;
 
 export function encodeValue({ expiresMs, base, payload }: RecordValue): Uint8Array {
@@ -203,14 +203,14 @@ export function expiryOf(value: Uint8Array): number {
   return headNumber(value, FLAG.expires);
 }
 
-/** The time of a value's base, read from its head. */
+/** Reads RecordValue.base.timeMs from an encoded value: the time of the version that the value replaced. */
 export function baseTimeOf(value: Uint8Array): number {
   return headNumber(value, FLAG.base);
 }
 
 /**
- * Reads the first number of the field that `flag` announces in a value's head. Returns 0 when the flag is not set, and
- * -1 when the head is invalid.
+ * Reads one time from the head of an encoded value: the expiry time for FLAG.expires, or `base.timeMs` for FLAG.base.
+ * Returns 0 when the value does not have that flag, and -1 when the head is invalid.
  */
 function headNumber(value: Uint8Array, flag: number): number {
   const flags = value[0];
@@ -234,7 +234,7 @@ function headNumber(value: Uint8Array, flag: number): number {
   return found;
 }
 
-/** The payload is a view. Returns undefined when the value is invalid. */
+/** Decodes a record's value, or returns undefined if it is invalid. The payload is a view of `value`, not a copy. */
 export function decodeValue(value: Uint8Array): RecordValue | undefined {
   const input = new MessageReader(value);
   const flags = input.u8();

@@ -37,7 +37,7 @@ class SlotsBy<Id> {
  * deleted or expired ("ended"), and by the second in which they will expire.
  */
 export class SlotSets {
-  /** The slots of each group, except for the shared space, which contains most of a map. */
+  /** The slots of the records in each key group, by groupId. Shared keys, which are most of a map, are not indexed. */
   readonly #groups = new SlotsBy<string>();
   /** The slots of the values (not tombstones) of each register and of each set element, by versionsId(). */
   readonly #versions = new SlotsBy<string>();
@@ -53,12 +53,12 @@ export class SlotSets {
     return this.#ended;
   }
 
-  /** Slots of a group, with tombstones. */
+  /** The slots of all records in a key group (RecordKey.group), including tombstones. */
   group(space: Space, group: Uint8Array): ReadonlySet<number> {
     return this.#groups.get(groupKey(space, group).groupId);
   }
 
-  /** Slots of the values of a register, or of the tags of one element of a set. */
+  /** The slots of a register's current values or, given `element`, of the records that add that element to a set. */
   versions(space: Space, group: Uint8Array, element?: Uint8Array): ReadonlySet<number> {
     return this.#versions.get(groupKey(space, group).groupId + (element ? latin1(element) : ''));
   }

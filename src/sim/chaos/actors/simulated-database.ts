@@ -3,7 +3,7 @@ import { type AlarmStore, TIMEOUT_MS, unchanged } from '../../../actors/store.ts
 import type { Prng } from '../../../util/prng.ts';
 import { type Database, type DatabaseFault, LOCKED_KEY } from './run.ts';
 
-/** A commit waits for a lock as long as postgresStore() does, and tries again at this interval, ms. */
+/** How long a commit waits for a lock (the same as in postgresStore()), and how often it retries meanwhile, ms. */
 const LOCK_WAIT_MS = 3000;
 const LOCK_RETRY_MS = 250;
 
@@ -14,7 +14,7 @@ export class SimulatedDatabase implements Database {
   readonly #prng: Prng;
   readonly #latencyMs: number;
 
-  /** Each way takes a random time up to `latencyMs`. */
+  /** Each request and each response is delayed by a random time of up to `latencyMs`. */
   constructor(prng: Prng, latencyMs: number) {
     this.#prng = prng;
     this.#latencyMs = latencyMs;
@@ -25,7 +25,7 @@ export class SimulatedDatabase implements Database {
     return async () => void this.#faults.delete(fault);
   }
 
-  /** The store of one process, whose timer is `sleep`. */
+  /** Returns the store through which the process on `host` uses this database. Delays use that process's `sleep`. */
   storeOf(host: string, sleep: (ms: number) => Promise<void>): AlarmStore {
     const store = this.#store;
     const travel = async (): Promise<void> => {
