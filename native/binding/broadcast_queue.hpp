@@ -23,8 +23,9 @@ class BroadcastQueue : public KernelHandle<BroadcastQueue, kernels::BroadcastQue
     return number(info, kernel_.enqueue(count));
   }
 
-  /// (table: MemberTable, codec: Uint8Array of its whole arena, first: u32, mayEvict: u32) -> index of the first change
-  /// that was not processed.
+  /// Queues gossip updates for the table's list of changes, starting at index `first`. Returns the index of the first
+  /// change that was not processed. Arguments: (table: MemberTable, codec: Uint8Array of the packet codec's whole
+  /// arena, first: u32, mayEvict: u32).
   Napi::Value relay(const Napi::CallbackInfo& info) {
     MemberTable* table = handle_arg<MemberTable>(info, 0, "table");
     if (table == nullptr) return {};

@@ -10,7 +10,7 @@
 
 #include <cstdint>
 
-// Tables are easier to read by hand.
+// The macro tables below are formatted manually, because clang-format would make them harder to read.
 // clang-format off
 
 /// X(C++ name, TypeScript name, value)

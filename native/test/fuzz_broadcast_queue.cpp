@@ -1,5 +1,5 @@
-// Fuzz target of the broadcast queue. It reads the input as calls, and as damage to the arena between them.
-// Whatever the arena contains, no access may leave it, and every call must end.
+// Fuzz target of the broadcast queue. The input encodes a sequence of queue calls, mixed with corruptions of the
+// queue's memory (its arena). However corrupt the arena is, every access must stay inside it, and every call must end.
 
 #include "../kernels/broadcast_queue.hpp"
 
@@ -58,7 +58,7 @@ class Fixture {
         default:
           memory_.damage(input);
           damaged = true;
-          // Sometimes attach to the damaged arena again. It may refuse and then keeps its old state.
+          // Sometimes re-attach the kernel to the damaged arena. If attach() refuses, the kernel keeps its old state.
           if ((input.u8() & 3) == 0) kernel_.attach(memory_.data(), kSize);
       }
       if (!damaged) check();
@@ -115,7 +115,7 @@ class Fixture {
     require(kernel_.fill(count, input.u8() % 6, input.u16() % 257) <= count, "filled more than was asked for");
   }
 
-  /// What must be true while nobody else writes to the arena.
+  /// Checks the queue's invariants. They hold only as long as the fuzzer has not damaged the arena.
   void check() const {
     using namespace layout;
     const uint32_t live = get(header::live);

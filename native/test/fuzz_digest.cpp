@@ -43,8 +43,8 @@ class Fixture {
         const int32_t items = kernel_.hash_table(members_.table);
         if (is_damaged_) break;
         require(items <= static_cast<int32_t>(kRows), "more items than there is room for");
-        // A table that is too large must always be refused. A table that fits must be accepted only if it is intact. A
-        // damaged table may claim fewer rows than it uses, and then be refused although it seems to fit.
+        // hash_table() must always refuse a table that is too large. That it accepts a table that fits is checked only
+        // for an intact table, because a damaged one may use more rows than its `rowTop` says.
         const bool is_too_large = members_.rows.get(table::rowTop) > kRows;
         require(items < 0 || !is_too_large, "hashed a table that is too large");
         if (members_.is_damaged) break;
@@ -55,7 +55,7 @@ class Fixture {
         break;
       }
       case 2: {
-        // The same check as in the binding.
+        // Skip a `bits` value that exceeds the range capacity. The binding rejects it before it reaches the kernel.
         const uint32_t bits = input.u8() % 17;
         if ((1u << bits) <= kernel_.range_capacity()) kernel_.range_sums(bits);
         break;
@@ -86,7 +86,7 @@ class Fixture {
     }
   }
 
-  /// There must be no difference to our own sketch.
+  /// Checks that comparing the table with its own sketch finds no differences.
   void own_sketch(uint32_t cells) {
     if (cells > kernel_.cell_capacity()) return;
     Bytes sketch(cells * layout::kDigestCellBytes);

@@ -8,10 +8,13 @@ import { toJson } from './json.ts';
  * shard, which have this same limit.
  */
 export const ACTOR_BYTES_MAX = 1024 * 1024;
-/** Maximum number of characters of a key in a message. */
+/** Error messages quote at most this many characters of an actor's key. */
 const KEY_CHARACTERS = 100;
 
-/** One entry of a call chain: a running method that waits for a call. It names the method's actor and its run. */
+/**
+ * One entry of a call chain: a method that is waiting for a nested call. `name` and `key` identify its actor, and `run`
+ * is the cluster-wide unique id of this invocation.
+ */
 export type Frame = readonly [name: string, key: string, run: string];
 
 export interface Request {
@@ -82,7 +85,7 @@ export function encodeResult(result: unknown): string {
   return result === undefined ? '[]' : `[${toJson(result, 'result')}]`;
 }
 
-/** `{ code, message }`. */
+/** Encodes a Refusal as the JSON object `{ code, message }`. */
 export function encodeRefusal(refusal: Refusal): string {
   return JSON.stringify(refusal);
 }
@@ -95,7 +98,7 @@ export function encodeCallRefused({ message, fields = {} }: CallRefused): string
   return `{"code":"ERR_ANSWER_FAILED","message":${toJson(message, 'message')},"fields":${toJson(fields, 'fields')}}`;
 }
 
-/** Decodes an answer into `[]` or `[result]`, or into a Refusal. If the method threw a CallRefused, so does this. */
+/** Decodes an answer into `[]`, `[result]` or a Refusal. Rethrows a CallRefused that the remote method has thrown. */
 export function decodeAnswer(text: string): readonly unknown[] | Refusal {
   let answer: { code?: ErrorCode; message?: unknown; fields?: CallRefused['fields'] } | undefined;
   try {

@@ -5,7 +5,7 @@ import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 
 /** The shortest pause between two surveys of the shards, ms. */
 const PAUSE_MIN_MS = 5000;
-/** In a larger cluster the pause is this long per member, ms, because each agent's survey queries every host. */
+/** The pause between two surveys grows by this much per member, ms, because every agent queries every host. */
 const PAUSE_PER_MEMBER_MS = 200;
 /** The pause between two surveys while somebody watches the dashboard, ms. */
 const WATCHED_PAUSE_MS = 1500;
@@ -22,7 +22,7 @@ export interface ShardEvent {
  * metrics.
  */
 export class ShardHealth {
-  /** The latest survey. */
+  /** The status of each named set of shards, as of the latest refresh(). */
   all: readonly ShardsStatus[] = [];
   onEvent: ((event: ShardEvent) => void) | undefined;
   readonly #cluster: Cluster;
@@ -36,14 +36,14 @@ export class ShardHealth {
     this.#clock = clock;
   }
 
-  /** Surveys from now on, until the cluster stops. */
+  /** Calls refresh() now and then periodically, until the cluster stops. */
   watch(): void {
     if (this.#cluster.isStopped) return;
     void this.refresh();
     this.#clock.after(Math.max(PAUSE_MIN_MS, PAUSE_PER_MEMBER_MS * this.#cluster.members().length), () => this.watch());
   }
 
-  /** Surveys now, unless it has just done so. */
+  /** Fetches the status of all shards, unless a fetch is running or ended less than WATCHED_PAUSE_MS ago. */
   async refresh(): Promise<void> {
     if (this.#clock.now() < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;

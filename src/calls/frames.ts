@@ -65,7 +65,7 @@ export class FrameWriter {
   readonly #frames = new Fifo<OutgoingFrame>();
   /** How many bytes of the first queued frame have already been written, counting its header. */
   #at = 0;
-  /** Bytes that wait, with headers. */
+  /** The number of queued bytes that are still to be written, including frame headers. */
   bytes = 0;
 
   get frames(): number {

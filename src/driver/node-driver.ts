@@ -25,7 +25,7 @@ export class NodeDriver {
   readonly #streamBytesMax: number;
   /** Created only when the first stream is needed. That saves memory in a process that simulates thousands of nodes. */
   #openStreams: NodeStreams | undefined;
-  /** The program's side of its links. Without it, links of the program are refused. */
+  /** Receives the events of the application's links (its connections to other members). If unset, they are refused. */
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
   #openLayerLinks: LayerLinks | undefined;
@@ -46,7 +46,7 @@ export class NodeDriver {
   #dueMs: number | undefined;
   #isStopped = false;
 
-  /** `streamBytesMax` limits the memory for unfinished messages of all streams that others opened. */
+  /** `streamBytesMax` limits the total memory that incoming streams may use for partly received messages. */
   constructor(engine: GossipEngine, world: NodeWorld, streamBytesMax = STREAM_BYTES_MAX) {
     this.engine = engine;
     this.#world = world;
@@ -62,7 +62,10 @@ export class NodeDriver {
     engine.useKeeper(heartbeatTable.keeper(0));
   }
 
-  /** Call this when this node's own heartbeat table (it has only row 0) has missed a heartbeat, or was polled late. */
+  /**
+   * Tells the engine that an expected heartbeat is overdue, or that `heartbeatTable` was polled late. The table belongs
+   * to this node alone, so the node is its row 0.
+   */
   onAlarm(heartbeatTable: HeartbeatTable): void {
     this.turn((nowMs) => {
       heartbeatTable.endSilence(0, nowMs);
@@ -75,14 +78,14 @@ export class NodeDriver {
     return Math.floor(this.#world.now());
   }
 
-  /** The links of the program. Created for the first one. */
+  /** The application's connections to other members. Created on first use, provided that `linkOwner` is set. */
   get links(): PeerLinks | undefined {
     if (this.linkOwner && !this.#isStopped)
       this.#links ??= new PeerLinks(this.engine, this.#world, LINK.program, this.linkOwner);
     return this.#links;
   }
 
-  /** Keeps renewing the leases that the program names. */
+  /** Sets which members to probe from now on. Their confirmations renew the shard leases (see LeaseProbes). */
   renewLeases(request: LeaseRequest): void {
     if (this.#isStopped) return;
     this.#leases ??= new LeaseProbes(this.engine, this.#world);
@@ -128,7 +131,7 @@ export class NodeDriver {
     this.#world.soon(() => this.drain());
   }
 
-  /** Call this when the time of wakeAt(dueMs) has come. */
+  /** The timer callback: call this when the wake-up that the driver has scheduled with `wakeAt(dueMs)` is due. */
   wake(dueMs: number): void {
     // Ignore an outdated wake-up: the engine may have asked for another time since.
     if (this.#isStopped || dueMs !== this.#dueMs) return;

@@ -58,7 +58,8 @@ export interface Backend {
   createDigest(options: DigestArenaOptions): Digest;
   createDelta(options: DeltaArenaOptions): Delta;
   /**
-   * Makes all kernels that one engine needs. Pass kernels that it shares with other engines of the thread.
+   * Creates all kernels that one engine needs. To share kernels with other engines of the thread, pass them in
+   * `options`.
    */
   createEngineKernels(options: EngineKernelOptions): EngineKernels;
 }
@@ -69,18 +70,18 @@ export interface EngineKernelOptions {
   readonly maxMembers?: number;
   /** Determines the probing order, random choices and the hashes of names. */
   readonly rngSeed: number;
-  /** True when other threads read the members: then table and interners use shared memory. Default false. */
+  /** Puts the member table and its interners in shared memory, so that other threads can read them. Default false. */
   readonly shared?: boolean;
-  /** Replaces port 0 in received messages (protocol §7.6). Default 0. */
+  /** The port to assume when a received message gives a member's port as 0 (protocol §7.6). Default 0. */
   readonly defaultPort?: number;
-  /** After this time another address may take the name of a dead member, ms. Default 0 = never. */
+  /** How long a member must be dead before a node at another address may reuse its name, ms. Default 0 = never. */
   readonly deadReclaimMs?: number;
   /** Kernels that all engines of a thread may share. By default the engine gets its own. */
   readonly codec?: PacketCodec;
   readonly stateCodec?: PacketCodec;
   readonly names?: Interner;
   readonly profiles?: Interner;
-  /** Initial capacity for names and profiles. Default as for members. */
+  /** Initial capacity of the interners for names and for profiles. Default: `maxMembers`. */
   readonly nameCapacity?: number;
   /** True to start with small sizes, for running thousands of engines in one process. Default false. */
   readonly compact?: boolean;
@@ -120,7 +121,8 @@ const QUEUE_SIZES = {
  * that needs more enlarges its queue.
  */
 const COMPACT_QUEUE_SIZES = {
-  // Do not make this smaller: growing costs as much as a dozen updates, and all engines would grow at the same moment.
+  // Do not lower the capacity. Enlarging a queue costs as much as a dozen updates, and all engines of the process would
+  // have to do it at the same moment.
   capacity: 128,
   heapBytes: 8 * 1024,
   requestCapacity: 16,
@@ -211,7 +213,7 @@ function ofClass<T extends Interner>(expected: abstract new (...args: never) => 
   );
 }
 
-/** Initial number of rows. */
+/** Initial capacity of the digest and delta kernels, in rows of the member table. */
 const SYNC_ROWS = 1024;
 
 /**

@@ -17,7 +17,7 @@ export interface LoadNode extends NodeView {
   driver: NodeDriver;
   kernels: EngineKernels;
   isUp: boolean;
-  /** 0 when the node has run since its last pause. */
+  /** When the node's simulated pause ends, ms. It is reset to 0 once the node runs again. */
   pausedUntilMs: number;
   /** Packets that arrived while the node was paused. */
   held: { readonly from: Address; readonly bytes: Uint8Array }[];
@@ -30,13 +30,16 @@ export interface LoadNode extends NodeView {
   urgentMs: number;
   periodicMs: number;
   /**
-   * True when the engine was the leader of its slice of the ring at the end of its last turn. A leader forwards updates
-   * to the members of its slice.
+   * True when the engine was a slice leader at the end of its last turn. The ring of members is divided into slices,
+   * and each slice's leader forwards updates to the other members in it.
    */
   isLeader: boolean;
   /** The index of the first entry in the table's journal that has not been counted yet. */
   journalRead: number;
-  /** True when the socket has handled a datagram on the fast path, and the engine has not acted on it yet. */
+  /**
+   * True when the socket has handled a datagram without calling the engine (the fast path), and the engine has not run
+   * since.
+   */
   hasUpdates: boolean;
   packetsBefore: number;
   bytesBefore: number;

@@ -20,8 +20,8 @@ export async function hasOneLoopbackAddress(): Promise<boolean> {
 }
 
 /**
- * Address translation for a system whose only loopback address is 127.0.0.1. Engines keep their own addresses, so that
- * limits per host work as on Linux, and each node has its own port of 127.0.0.1.
+ * Address translation for a system whose only loopback address is 127.0.0.1. Each node really listens on its own port
+ * of 127.0.0.1. The engines still see a different IP for each node, so that per-host limits work as on Linux.
  */
 export class PortPerNode {
   readonly #listeners: TcpEndpoint[] = [];

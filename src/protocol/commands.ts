@@ -132,9 +132,8 @@ export class Commands {
     const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
-    // `letter` is the payload as wrapped by a layer, and the wrapping can make it too long to send. If there are no
-    // encryption keys, we then send the bare payload. This loses no replay protection, because the wrapping provides
-    // that only with keys.
+    // `letter` is the payload in a layer's envelope. If the envelope makes it too long and encryption is off, send the
+    // bare payload instead. That is safe, because the envelope protects against replays only when encryption is on.
     const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.unicast.limit(reliable);
     const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;

@@ -8,11 +8,11 @@ const OVERDUE_MS = 750;
 
 export const NOBODY: readonly Quorum[] = [];
 
-/** A lease, as Contacts sees it. */
+/** The methods of a Lease that the Contacts class calls. */
 export interface Holder {
   /** The members that must confirm our probes to keep this lease valid. Returns the same array until they change. */
   quorums(): readonly Quorum[];
-  /** Checks the lease. Returns when it runs out. */
+  /** Checks and extends the lease. Returns the time at which it expires, ms. */
   tick(): number;
 }
 

@@ -3,8 +3,8 @@ import { type Contacts, type Holder, NOBODY } from './contacts.ts';
 import type { Context } from './context.ts';
 
 /**
- * A host whose timers were late by this much, ms, may have been declared dead. It then gets a grace period of the same
- * length to renew its lease.
+ * A host whose timers fire this late, ms, was blocked for so long that it may have been declared dead. It gets a grace
+ * period of the same length to renew its lease.
  */
 const BLOCKED_MS = 600;
 

@@ -33,7 +33,7 @@ export const KEY_LENGTH_MAX = 1024;
 /** Maximum number of bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
 export const PROBLEM_CHARACTERS = 200;
-/** Maximum size of a control message's JSON, bytes. It is twice the size of the findings in a survey of all shards. */
+/** Maximum size of a control message's JSON, bytes: twice the size of a SurveyReply that covers every shard. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -54,13 +54,16 @@ export interface Survey {
   readonly what: 'survey';
   readonly digest: number;
   readonly ids: readonly number[];
-  /** The generation that the sender's claim is about to use; 0 in the first of the claim's two survey rounds. */
+  /**
+   * A host claims ownerless shards by surveying all hosts twice (see Claims). This field is 0 in the first survey. In
+   * the second it is the number that identifies the claim, its generation.
+   */
   readonly generation: number;
 }
 
 export interface Offer {
   readonly what: 'offer';
-  /** Counts the offers of the sending process. */
+  /** The offer's sequence number in the sending process. The receiver uses it to detect repeated and late offers. */
   readonly serial: number;
   /** The boot id of the process that the offer is meant for. */
   readonly life: number;
@@ -70,7 +73,10 @@ export interface Offer {
   /** The highest generation that the sender has seen. */
   readonly generation?: number;
   readonly hasState: boolean;
-  /** True when another host may have replaced the offered copy. The copy then stays in doubt at the receiver. */
+  /**
+   * True when the offered copy of the shard may be outdated, because another host may have taken the shard over. The
+   * receiver then keeps the copy suspended instead of opening it.
+   */
   readonly isDoubt: boolean;
 }
 
@@ -79,7 +85,10 @@ export interface StatusRequest {
   readonly digest: number;
   /** True when the reply should list no copies. */
   readonly isBrief?: boolean;
-  /** True when the request precedes a handoff. The host then probes its store before it replies. Default: `isBrief`. */
+  /**
+   * True when the sender is checking whether the receiver is ready to take over shards. The receiver then tests its
+   * store before it replies. Default: `isBrief`.
+   */
   readonly isPing?: boolean;
 }
 
@@ -91,7 +100,7 @@ export interface Finding {
   /** Counts how often the host has gained or lost a copy of the shard. */
   readonly version: number;
   readonly isClaiming: boolean;
-  /** True when a silent host may have the shard, and `takeoverMs` has not elapsed. */
+  /** True when the shard may be on a host that has stopped responding, and has until `takeoverMs` to return. */
   readonly isAwaited?: boolean;
   readonly copy?: { readonly phase: ShardPhase; readonly epoch: Epoch };
 }
@@ -102,16 +111,16 @@ export interface SurveyReply {
    * that has.
    */
   readonly isReady: boolean;
-  /** True when the replying host's list of hosts has been unchanged for as long as a claim requires. */
+  /** True when the replying host's list of hosts has been unchanged for long enough that shards may be claimed. */
   readonly isStable: boolean;
   readonly generation: number;
-  /** The hosts that the replying host knows. Empty when the survey's digest shows that the sender knows the same. */
+  /** All hosts that the replying host knows. Empty when the request's `digest` shows that both lists are equal. */
   readonly hosts: readonly Host[];
   /** What the replying host knows about each surveyed shard. Shards that it has never had or claimed are left out. */
   readonly findings: readonly Finding[];
 }
 
-/** `failed` is a refusal because `gain` has failed. */
+/** The receiver's answer to the offer of a shard. `failed` means that its `gain` callback could not open the shard. */
 export type OfferOutcome = 'accepted' | 'refused' | 'failed';
 
 export interface OfferReply {
@@ -123,21 +132,24 @@ export interface StatusReply {
   readonly digest: number;
   readonly hasQuorum: boolean;
   /**
-   * Whether the host serves its shards. It is false, among other cases, while the host checks whether it was declared
-   * dead.
+   * True when the host serves calls to its shards. One reason for false is that the host is still checking whether the
+   * others have declared it dead.
    */
   readonly isServing?: boolean;
   readonly isFailing?: boolean;
-  /** The replying host suspects another host. Calls to the suspect would fail if it were declared dead. */
+  /**
+   * True when the replying host suspects another host of having failed. The shards then do not count as settled,
+   * because calls to the suspect would fail if it were declared dead.
+   */
   readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
   readonly alarmProblem?: string | undefined;
   /** True when a probe of the replying host's store has failed, so that the host should get no shards yet. */
   readonly isProbing?: boolean;
-  /** How long its list of hosts has not changed, ms. */
+  /** Time since the replying host's list of hosts last changed, ms. */
   readonly stableMs?: number;
   readonly generation?: number;
-  /** As in the reply to a survey. */
+  /** All hosts that the replying host knows. Empty when the request's `digest` shows that both lists are equal. */
   readonly hosts: readonly Host[];
   readonly copies: readonly (readonly [id: number, phase: ShardPhase])[];
 }
@@ -178,7 +190,7 @@ export function temporaryBytesOf(text: string): Uint8Array {
   return bytes.subarray(0, written);
 }
 
-/** Names are ASCII. */
+/** Encodes the name that begins each request: a length byte, then the name, which must be ASCII. */
 export function encodeName(name: string): Uint8Array {
   return concatBytes([Uint8Array.of(name.length), bytesOf(name)]);
 }

@@ -5,7 +5,7 @@ export const TAKEOVER_MS_DEFAULT = 1000;
 
 /** A snapshot of the silent hosts whose `takeoverMs` has not elapsed yet. They may return with their shards. */
 export class Takeover {
-  /** When the last wait ends; -Infinity without one. */
+  /** The time at which `takeoverMs` will have elapsed for all silent hosts; -Infinity when there are none. */
   readonly untilMs: number;
   readonly #hosts: HostList;
   readonly #awaited: readonly Departure[];
@@ -24,8 +24,8 @@ export class Takeover {
    * True when this host must wait for a silent host before it claims this ownerless shard. Normally it must, because a
    * handoff may have moved any shard to the silent host.
    *
-   * There is one exception. Take the host to which the shard was assigned (its target) when the silence began. If that
-   * target is known to have crashed or left, there is no wait.
+   * The exception is a shard whose assigned host (its target) at the start of the silence is known to have crashed or
+   * left. Such a shard can be claimed at once.
    */
   awaits(id: number): boolean {
     this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));

@@ -75,20 +75,19 @@ export class StreamSlots {
     const perHostMax = this.#perHostMax ?? (isLocal ? Number.POSITIVE_INFINITY : STREAMS_PER_HOST_MAX);
     if (ofHost >= perHostMax) return this.#close(this.#silent((slot) => slot.host === host));
     if (this.#slots.size < this.#max && (isMember || this.#nonMembers < this.#unknownSendersMax)) return true;
-    // An unknown sender may only replace an unknown sender.
+    // A member's new stream may evict any stream. A non-member's may evict only that of another non-member.
     const mayClose = (slot: Slot): boolean => isMember || !slot.isMember;
     return this.#close(this.#silent(mayClose) ?? this.#greedy(mayClose, ofHost));
   }
 
-  /** The oldest silent stream of the host with the most streams. */
+  /** Picks a stream to close among those that have sent nothing: the oldest from the host with the most streams. */
   #silent(mayClose: (slot: Slot) => boolean): Slot | undefined {
     return this.#ofLargestHost((slot) => slot.occupant.isSilent && mayClose(slot));
   }
 
   /**
-   * Finds the host with the most streams, and returns its oldest stream that may be closed. `ofHost` is the number of
-   * streams of the host that wants a new one. Returns undefined unless the host that was found has at least two more
-   * than that.
+   * Picks a stream to close: the oldest closable one from the host with the most streams. That host must have at least
+   * two streams more than the host that wants a new one, which has `ofHost`. Otherwise returns undefined.
    */
   #greedy(mayClose: (slot: Slot) => boolean, ofHost: number): Slot | undefined {
     const slot = this.#ofLargestHost(mayClose);

@@ -245,8 +245,8 @@ class NetStream implements StreamConnection {
   }
 
   onData(handler: (chunk: Uint8Array) => void): void {
-    // Pass plain Uint8Arrays: slice() of a Buffer makes no copy, which would surprise a handler that keeps
-    // one.
+    // Pass a plain Uint8Array, not a Buffer. A handler may call slice() to keep a copy of the bytes, and a Buffer's
+    // slice() does not copy.
     this.#pace.read(this.#socket, (chunk) => {
       handler(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       if (this.#isPersistent) release(chunk);
@@ -256,7 +256,7 @@ class NetStream implements StreamConnection {
   onEnd(handler: (error: Error | undefined) => void): void {
     if (!this.#ended) {
       this.#onEnd = handler;
-      // 'end' is reported only when somebody reads.
+      // A socket emits 'end' only after its data has been consumed, so resume it if it has no 'data' listener.
       if (this.#socket.listenerCount('data') === 0) this.#socket.resume();
       return;
     }

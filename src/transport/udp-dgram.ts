@@ -137,11 +137,14 @@ export class DgramSocket implements PacketSocket {
       return;
     }
     this.#waitingBytes += bytes.length;
-    // Deliver in an immediate. Before that runs, libuv has read the waiting datagrams of all sockets.
+    // Deliver with setImmediate(), so that libuv first reads the pending datagrams of all sockets.
     if (this.#waiting.push({ from, bytes }) === 1) setImmediate(() => this.#deliver());
   }
 
-  /** Delivers the received datagrams in turns. Once PASS_MS is over, it begins no further turn in this pass. */
+  /**
+   * Delivers the queued datagrams in groups of about TURN_BYTES, and calls turn() after each group. After PASS_MS it
+   * yields to the event loop, and continues later.
+   */
   #deliver(): void {
     const endMs = performance.now() + PASS_MS;
     let done = 0;
@@ -152,8 +155,8 @@ export class DgramSocket implements PacketSocket {
         turnBytes += bytes.length;
         this.stats.packetsReceived++;
         this.stats.bytesReceived += bytes.length;
-        // Pass a plain Uint8Array: slice() of a Buffer makes no copy, which would surprise a handler that
-        // keeps one.
+        // Pass a plain Uint8Array, not a Buffer. A handler may call slice() to keep a copy of the bytes, and a Buffer's
+        // slice() does not copy.
         this.#handlers.packet(from, new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), undefined);
       }
       if (this.#closing === undefined) this.#handlers.turn();
@@ -181,7 +184,7 @@ function growBuffer(set: (bytes: number) => void): void {
       set(bytes);
       return;
     } catch {
-      // The system has a lower limit, so ask for half.
+      // The system has refused this buffer size. The next iteration tries half of it.
     }
   }
 }

@@ -65,8 +65,8 @@ export class StreamSeal {
   }
 
   /**
-   * Returns the work of pack() as a job when the message is too large for one turn. Run the job elsewhere and continue
-   * with wrapPacked().
+   * Returns a job that does the work of pack(), if compressing the message here would block the event loop for too
+   * long. Run the job elsewhere, and pass the compressed message to wrapPacked().
    */
   packJob(message: Uint8Array): PackJob | undefined {
     return this.#needsPacking(message) && message.length > LARGE_BYTES ? { kind: 'pack', message } : undefined;
@@ -85,7 +85,7 @@ export class StreamSeal {
     return atOnce(this.wrapInTurns(inner, initiator));
   }
 
-  /** Like wrap(), for a message that may be too long for one turn. */
+  /** Like wrapPacked(), but as a generator that pauses, so that a long message does not block the event loop. */
   *wrapInTurns(inner: Uint8Array, initiator: boolean): SlicedTask<Uint8Array> {
     const { keyring, verifyOutgoing, protocolVersion, nonces, label } = this.options;
     const header = initiator ? this.#labelHeader : NONE;
@@ -111,7 +111,8 @@ export class StreamSeal {
   }
 
   /**
-   * Makes a reader for one incoming message. An `acceptor` expects the label header, and answers some errors.
+   * Creates a reader for one incoming message. `acceptor` is true on the side that accepted the stream. That side
+   * expects the label header, and replies to some errors with an error message.
    */
   reader(acceptor: boolean, limits: StreamLimits = STREAM_LIMITS): StreamReader {
     return new StreamReader(this, acceptor, limits);
@@ -198,7 +199,7 @@ export class StreamReader {
     return this.#push(chunk);
   }
 
-  /** Hands in the outcome of the job from pushOrDefer(). */
+  /** Completes the read with the outcome of the job that pushOrDefer() returned. */
   finishJob(outcome: OpenOutcome): StreamResult {
     this.#deferred = undefined;
     this.#result ??= this.#outcome(outcome);
@@ -246,7 +247,8 @@ export class StreamReader {
   #append(chunk: Uint8Array): void {
     const need = this.#end + chunk.length;
     if (need > this.#bytes.length) {
-      // Allocate all the space that a long message may need at once, so that it is never copied again.
+      // The buffer normally doubles. Once the message is long, grow it straight to the largest size that the message
+      // can reach (`scan.endMax`), so that the bytes are never copied again.
       const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
       const capacity = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
       const larger = allocUnsafe(Math.max(need, capacity, 512));
@@ -270,7 +272,7 @@ export class StreamReader {
     return this.#phase === PHASE.compressed || this.#phase === PHASE.body ? this.#readOn() : 'more';
   }
 
-  /** Returns an error without an answer when the label is malformed or not ours. */
+  /** Reads the label header. If it is malformed or not ours, returns an error for which no reply is sent. */
   #readLabel(): StreamError | undefined {
     if (this.#end === 0) return undefined;
     const seen = this.#bytes.subarray(0, this.#end);
@@ -330,7 +332,7 @@ export class StreamReader {
     return this.#open({ ...this.#job(NONE), envelope: { parts, length, keys, aad } });
   }
 
-  /** Reads a message that is not encrypted. It is complete when the scan has found its end. */
+  /** Continues to read an unencrypted message. Returns 'more' until `#scan` has found the message's end. */
   #readOn(): 'more' | StreamResult | OpenJob {
     const end = (this.#scan as BodyScan).advance(this.#bytes, this.#end);
     if (end === 0) return 'more';

@@ -37,14 +37,14 @@ export const SYNC_PART = {
   /** A sketch of the sender's table. */
   sketch: 1,
   /**
-   * This part lets the receiver estimate how much the two member tables differ. Each member is represented by a 64-bit
-   * hash, its item (see above). The sender divides the items into ranges by the half that hashes the name, and sums
-   * each range. The part holds the lowest byte of each sum.
+   * Checksums from which the receiver estimates how much the two member tables differ. The sender groups the members
+   * into ranges by the hash of their names, and sums the members' hashes in each range. This part holds the lowest byte
+   * of each sum.
    */
   ranges: 2,
   /** Blocks of rows that the receiver may lack. */
   rows: 4,
-  /** Name halves of items that the sender lacks. */
+  /** Requests the rows that the sender lacks. Each is identified by the 32-bit hash of its member's name. */
   wants: 8,
   /**
    * A flag without bytes. The message contains all of the sender's rows, and the receiver should answer with every row
@@ -95,7 +95,7 @@ export function encodeSync(message: SyncMessage): Uint8Array {
   return atOnce(encodeSyncInTurns(message));
 }
 
-/** Encodes a message that may be too long for one turn. */
+/** Like encodeSync(), but as a generator that pauses, so that a long message does not block the event loop. */
 export function* encodeSyncInTurns(message: SyncMessage): SlicedTask<Uint8Array> {
   const { parts, sketch, ranges, blocks, wants, userState } = message;
   const rowBytes = blocks.reduce((sum, block) => sum + block.length + 5, 0);
@@ -225,7 +225,7 @@ export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: numbe
   };
 }
 
-/** The number of rows that these blocks announce, or -REJECT. */
+/** Sums the row counts in the headers of these blocks. Returns a negated REJECT code for an invalid header. */
 export function rowsIn(blocks: readonly Uint8Array[]): number {
   let rows = 0;
   for (const block of blocks) {

@@ -12,8 +12,8 @@ const REPEATED = 0x79;
  */
 const POINTER = 0xc000;
 /**
- * The size of an EDNS record without its data: the root name, type, size, upper bits of the response code, version and
- * flags.
+ * The size of the fixed fields of an EDNS (OPT) record: name, type, UDP size, extended response code, version, flags
+ * and data length.
  */
 const EDNS_BYTES = 11;
 /** Extra space at the end of the buffer. A record is written first and checked against the size limit afterwards. */

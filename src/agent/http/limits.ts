@@ -6,13 +6,13 @@ export interface HttpLimits {
    * through when unknown clients use up the TCP connections.
    */
   readonly connections: number;
-  /** Maximum number of open requests and viewers from one remote machine. */
+  /** Maximum number of open requests and WebSocket clients (viewers) from one remote machine. */
   readonly perAddress: number;
   /** Time for a whole request to arrive, ms. */
   readonly requestMs: number;
   /** A client that reads nothing of its answer for this long is disconnected, ms. */
   readonly stallMs: number;
-  /** Maximum number of bytes that are buffered for a slow viewer. Further messages are dropped. */
+  /** Maximum number of bytes that are buffered for a slow WebSocket client. Further messages are dropped. */
   readonly viewerBytes: number;
 }
 
@@ -27,7 +27,7 @@ export const HTTP_LIMITS: HttpLimits = {
 
 /** Bytes of a request's line and headers. */
 export const HEADER_BYTES = 16 << 10;
-/** Bytes of one message that a viewer sends. */
+/** Maximum size of one message from a WebSocket client (a viewer), bytes. */
 export const VIEWER_MESSAGE_BYTES = 4 << 10;
-/** A viewer that does not answer for this long is disconnected, s. uWebSockets.js requires a multiple of 4. */
+/** Idle timeout of a WebSocket client (a viewer), in seconds. uWebSockets.js requires a multiple of 4. */
 export const VIEWER_IDLE_S = 60;

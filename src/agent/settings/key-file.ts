@@ -11,8 +11,8 @@ import type { Settings } from './table.ts';
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * Lets an agent rejoin after it has missed a key rotation. It tries to join with those keys in the settings that the
- * keys file has never held, because they must be new. Returns undefined when there are no such keys, or when no seed
+ * Lets an agent rejoin after it has missed a key rotation. A configured key that was never in the keys file must come
+ * from that rotation, so this tries to join with such keys. Returns undefined when there are none, or when no seed
  * accepts them.
  */
 export async function joinWithNewKeys(
@@ -71,8 +71,8 @@ export async function keepKeys(
       file.changed();
     }
     const isSaved = await file.save();
-    // Record keys in the history only if they were saved. A read-only file never gets them, and the history must not
-    // claim otherwise.
+    // The history file lists every key that the keys file has ever held. So update it only if the keys file was really
+    // saved, which fails for a read-only file.
     if (isSaved)
       await recordKeys(path, [...saved, ...texts], configured).catch((err: NodeJS.ErrnoException) => {
         if (!READ_ONLY.includes(err.code ?? '')) log.warn({ err, file: historyPath(path) }, 'the file cannot be saved');

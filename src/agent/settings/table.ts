@@ -32,17 +32,17 @@ export const GROUPS = {
 export interface Setting<T = unknown> {
   readonly kind: Kind<T>;
   readonly group: keyof typeof GROUPS;
-  /** What it does, for --help and the documents. Without a full stop. */
+  /** The setting's description for --help and the docs, without a final full stop. */
   readonly help: string;
   /**
    * The placeholder for the flag's value in --help. If it is absent, the setting has no flag. Secrets must have none,
    * because `ps` shows flags.
    */
   readonly flag?: string;
-  /** Only a file can give it. */
+  /** The setting can be given only in a configuration file. */
   readonly isFileOnly?: true;
   readonly isSecret?: true;
-  /** SIGHUP applies it while the agent runs. */
+  /** The setting can change while the agent runs: SIGHUP applies the new value. */
   readonly isLive?: true;
   readonly default?: T;
   /** A description of the default behaviour, for a setting whose default is not a fixed value. */
@@ -363,7 +363,10 @@ export const SETTINGS = {
   },
 } as const satisfies Readonly<Record<string, Setting<never> | Setting>>;
 
-/** Splits a text into seeds. An error's message does not quote a cloud's parameters, which may include credentials. */
+/**
+ * Splits a text into seeds. Refuses cloud auto-join (`provider=...`), and does not quote the text in that error because
+ * it may contain credentials.
+ */
 function seedsIn(ways: string): string[] {
   const commandAt = ways.search(/(^|[,\n])\s*exec=|$/);
   const plain = ways.slice(0, commandAt);
@@ -396,7 +399,7 @@ const words = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${l
 /** These flags are in the singular, because each occurrence gives one item. */
 const SINGULAR: Readonly<Record<string, string>> = { tags: 'tag', allowedCidrs: 'allow-from', handlers: 'handler' };
 
-/** `--join`, or undefined when it has none. */
+/** Returns the setting's command-line flag, such as `--join`; undefined when the setting has no flag. */
 export function flagOf(name: SettingName): string | undefined {
   return (SETTINGS[name] as Setting).flag === undefined ? undefined : `--${SINGULAR[name] ?? words(name)}`;
 }

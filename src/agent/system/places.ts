@@ -9,14 +9,14 @@ import { join } from 'node:path';
  * permissions of the folder and of the socket decide who may control an agent.
  */
 
-/** The port of the first agent's HTTP server. */
+/** The default port of an agent's HTTP server. Further agents on the same machine try the ports after it. */
 export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
 /**
- * The prefix of an agent's named pipe on Windows. An empty file takes the place of the socket there, so that commands
- * can find the agent.
+ * The prefix of an agent's named pipe on Windows. The agent also creates an empty file where its unix socket would be,
+ * so that CLI commands can discover it.
  */
 const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
@@ -35,7 +35,7 @@ export interface LocalAgent {
   readonly socket: string;
 }
 
-/** The folder of this user. */
+/** The folder that holds the sockets of the current user's agents. */
 export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
   if (env['RUNTIME_DIRECTORY']) return env['RUNTIME_DIRECTORY'].split(':')[0] as string;
   if (env['XDG_RUNTIME_DIR']) return join(env['XDG_RUNTIME_DIR'], 'hearsay');
@@ -60,7 +60,7 @@ export function socketPath(name: string, folder: string = runtimeFolder()): stri
   return join(folder, `${fileName(name, nameBytesMaxIn(folder))}${SUFFIX}`);
 }
 
-/** Bytes that a folder leaves for the name of a socket. */
+/** The longest socket name, in bytes, for which the full path in `folder` stays within PATH_BYTES_MAX. */
 function nameBytesMaxIn(folder: string): number {
   return PATH_BYTES_MAX - Buffer.byteLength(join(folder, SUFFIX));
 }

@@ -26,14 +26,14 @@ export interface RuntimeCommands {
    * unconfirmed. For a batch of messages, the answer is either one Delivery for all of them or one for each.
    */
   broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery | Delivery[] };
-  /** With `hasTopic` the data is a frame of the layer `topics`. */
+  /** Sends a message to one member. With `hasTopic`, `data` is already encoded for the `topics` layer. */
   send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
   /** Calls a command of a layer. */
   layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
   /** Announces that this node has replicated maps. */
   replicate: { args: []; answer: undefined };
   renewLeases: { args: [request: LeaseRequest]; answer: undefined };
-  /** With an address, `name` need not be a member. */
+  /** Pings a member. If `address` is given, the ping goes there, and `name` need not be a known member. */
   ping: { args: [name: string, address?: string]; answer: number };
   /** Pings all living members. */
   callRoll: { args: []; answer: RollCall };
@@ -91,8 +91,8 @@ export interface RuntimeSink<Event = GossipEvent> {
    */
   peerLinks(events: readonly LinkEvent[]): void;
   /**
-   * Takes over a link that carries requests, with its socket's file descriptor. Without this method, the engine runs
-   * all links.
+   * Moves a request link (a connection to another member) from the engine to the application's thread. `fd` is the
+   * descriptor of its socket. If this method is absent, all links stay with the engine.
    */
   handOver?(link: Handover, fd: number): void;
   /** The node has ended because of an error. Running commands are rejected with the same error. */
@@ -144,8 +144,8 @@ export type ToWorker =
 /** From the worker to the Cluster. */
 export type FromWorker =
   /**
-   * A batch whose only content is one run of member events (change-log.ts). The number is the position of that run in
-   * the shared memory of SharedRuns.
+   * A batch that holds only member events, passed in shared memory. The number is their position in that memory (see
+   * SharedRuns).
    */
   | number
   /** One chunk of data that has arrived on a link (link-records.ts). */

@@ -19,7 +19,7 @@ const ATTEMPTS_MAX = 100_000;
  * has discarded this many rows, which takes about 5 ms, it gives up and returns its previous snapshot.
  */
 const WASTED_ROWS_MAX = 300_000;
-/** How often a reader without a previous snapshot waits for the engine's thread, and how long each time. */
+/** A reader that has no previous snapshot to return waits for the engine up to PAUSES_MAX times, PAUSE_MS each. */
 const PAUSES_MAX = 1000;
 const PAUSE_MS = 1;
 const SEQ = HEADER.seq / 4;
@@ -38,7 +38,10 @@ export class SharedTableReader {
   #arenas!: SharedArenas;
   #copier!: RowCopier;
   readonly #cache: RowCache;
-  /** The engine's kernels, if it runs on this thread. The reader then finds grown arenas without being notified. */
+  /**
+   * The engine's kernels; set only if the engine runs on this thread. Through them the reader sees for itself when the
+   * table has moved to larger arenas, so nobody has to call replace().
+   */
   #kernels: EngineKernels | undefined;
   #members: readonly MemberInfo[] = [];
   #changeCount: number | undefined;
@@ -56,7 +59,7 @@ export class SharedTableReader {
     return reader;
   }
 
-  /** Continues with larger arenas. */
+  /** Switches to the new memory (arenas) to which the engine has moved the table when it grew. */
   replace(arenas: SharedArenas): void {
     this.#arenas = arenas;
     this.#copier = new RowCopier(arenas.table, arenas.names, arenas.profiles);
@@ -64,7 +67,7 @@ export class SharedTableReader {
     this.#index = undefined;
   }
 
-  /** True when the engine uses larger arenas now, so that this data no longer changes. */
+  /** True when the engine has moved the table to larger arenas, so that the ones we read are no longer updated. */
   get isStale(): boolean {
     return Atomics.load(this.#copier.table, HEADER.arenaEpoch / 4) >>> 0 !== this.#arenas.home;
   }
@@ -84,7 +87,7 @@ export class SharedTableReader {
     return this.#members;
   }
 
-  /** One row, by the engine's own index of names. */
+  /** Looks up one member by name, using the engine's name index in shared memory. */
   find(name: string): MemberInfo | undefined {
     this.#follow();
     const { table } = this.#copier;
@@ -139,7 +142,10 @@ export class SharedTableReader {
     return false;
   }
 
-  /** Copies those of the given rows that have changed. Returns false when the sequence word is no longer `before`. */
+  /**
+   * Updates the cache for those `slots` whose rows have changed. Returns false if the engine has written to the table
+   * meanwhile, that is, if the sequence lock no longer has the value `before`.
+   */
   #refresh(slots: ArrayLike<number>, before: number): boolean {
     const changed = this.#copier.changed(slots, this.#cache.rows);
     if (changed.length === 0) return this.#isUnchanged(before);

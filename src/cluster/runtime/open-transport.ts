@@ -20,8 +20,8 @@ export interface OpenTransport {
 }
 
 /**
- * Starts the user's transport, or else UDP and TCP on the address to bind. Without `bind` it uses the first
- * free port.
+ * Starts the custom transport (`hooks.transport`) if there is one. Otherwise opens UDP and TCP on `settings.bind`, or
+ * on the first free port of bindCandidates() if that setting is absent.
  */
 export async function openTransport(
   settings: RuntimeSettings,

@@ -20,7 +20,7 @@ export const TICK_MS = 1000;
 const KEEPALIVE_TICKS = 2;
 /** The limit on unsent bytes in the socket. A sender that respects its flow-control window never reaches it. */
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
-/** The overhead that is counted for each waiting record, bytes. It also bounds the number of small records. */
+/** Bytes added to each unsent record's size, so that UNSENT_BYTES_MAX also limits the number of tiny records. */
 const RECORD_COST_BYTES = 16;
 const NO_BYTES = new Uint8Array(0);
 
@@ -57,7 +57,10 @@ export interface PeerLinkPort {
          */
         isStalled(): boolean;
       };
-  /** False when we must not acknowledge the other side's lease probes, because a receipt would renew its lease. */
+  /**
+   * True when we may acknowledge the other side's lease probes. False when we consider it dead, because an
+   * acknowledgement would renew its lease.
+   */
   mayConfirm(): boolean;
   emit(event: LinkEvent): void;
   /** Records in the statistics that the link was closed because of this REJECT code. */
@@ -103,7 +106,7 @@ export class PeerLink {
     this.#port = port;
   }
 
-  /** Answers the hello with this nonce. */
+  /** Answers the other side's hello by sending our nonce. `theirs` is the nonce from that hello. */
   welcome(theirs: Uint8Array): void {
     this.#connection.write(this.#nonce);
     this.#begin(theirs);
@@ -124,7 +127,10 @@ export class PeerLink {
     this.#take(unread);
   }
 
-  /** Call this when a key was removed from the keyring. */
+  /**
+   * Call this when a key was removed from the keyring, because a request link's session keys may derive from it. An
+   * open request link reports 'expired', and one that is still in its handshake fails. Other links are unaffected.
+   */
   expire(): void {
     if (!this.#port.session) return;
     if (this.#isOpen) this.#port.emit({ kind: 'expired', id: this.#opened.id });

@@ -8,7 +8,7 @@ export interface MemberTableArenaOptions {
   readonly capacity: number;
   /** Capacity of the interner of names that belongs to this table. */
   readonly nameCapacity: number;
-  /** Maximum number of changes that one call can list. Default 1024. */
+  /** Capacity of the output list in which one call, such as merge(), reports changed members. Default 1024. */
   readonly outCapacity?: number;
   /**
    * Working space of sample(), in slots. At least three times the largest count that will be asked for.
@@ -20,7 +20,7 @@ export interface MemberTableArenaOptions {
   /** The port that replaces port 0 in received messages (protocol §7.6). Default 0. */
   readonly defaultPort?: number;
   /**
-   * After this time another address may take the name of a dead member, ms. Default 0 = never (protocol
+   * How long a member must be dead before a node at another address may reuse its name, ms. Default 0 = never (protocol
    * §9.2).
    */
   readonly deadReclaimMs?: number;
@@ -37,7 +37,10 @@ export interface GrownMemberTableArenaOptions {
   readonly shared?: boolean;
 }
 
-/** Absolute offsets of the sections. `nameCapacity` is the length of slotOf. */
+/**
+ * The capacities of the table's sections, and their byte offsets in the arena. `nameCapacity` is the length of the
+ * section `slotOf`, which maps name ids to slots.
+ */
 export interface MemberTableSections {
   readonly capacity: number;
   readonly nameCapacity: number;
@@ -51,7 +54,7 @@ export interface MemberTableSections {
   readonly end: number;
 }
 
-/** The maximum number of rows. Up to this number, the PRNG draws random positions exactly (util/prng.ts). */
+/** The maximum number of rows. It is the largest bound that sfc32Below() supports for choosing a random row. */
 const CAPACITY_MAX = 1 << 21;
 const LENGTH_MAX = 1 << 24;
 
@@ -99,7 +102,7 @@ export function memberTableSections(arena: Arena): MemberTableSections {
   return sections;
 }
 
-/** Makes an empty table. It takes 40 bytes per member and 32 per change that can be listed. */
+/** Creates an empty table. It takes 40 bytes per member, and 32 per entry of the change list (`outCapacity`). */
 export function createMemberTableArena(options: MemberTableArenaOptions): Arena {
   const outCapacity = options.outCapacity ?? 1024;
   const pickCapacity = options.pickCapacity ?? 64;
@@ -122,7 +125,8 @@ export function createMemberTableArena(options: MemberTableArenaOptions): Arena 
 }
 
 /**
- * Makes a larger arena with the same table. Listed changes, slots, generations and the random state are kept.
+ * Copies the table into a larger arena. Members keep their slots and generations, and the list of changes and the PRNG
+ * state are preserved.
  */
 export function grownMemberTableArena(old: Arena, options: GrownMemberTableArenaOptions): Arena {
   const from = memberTableSections(old);

@@ -4,7 +4,7 @@ import type { Agreement } from '../reports/reports.ts';
 import { answersOf } from './combine.ts';
 import { membersOf, type Tally } from './tally.ts';
 
-/** The maximum age of a digest, ms. */
+/** How outdated view.digest() can be, ms. The digest of the member list is cached for this long. */
 const DIGEST_AGE_MS = 1000;
 
 /**
@@ -32,7 +32,7 @@ export function agreementOf(nowMs: number, view: LayerView, tally: Tally): Agree
       behind.push(...names);
     }
   }
-  // This member itself is not asked.
+  // The tally includes this member itself. Subtract 1 so that the counts cover only the other members.
   return {
     asked: membersOf(tally) - 1,
     answered: tally.delivered - 1,

@@ -7,7 +7,7 @@ const NO_ANSWER = new Uint8Array(0);
 /** How many members have a message, or have answered a request. */
 export interface Tally {
   readonly delivered: number;
-  /** Members that cannot acknowledge, or that do not answer requests. */
+  /** Number of members that lack support for acks or, in the case of a request, have no answer to give. */
   readonly unconfirmed: number;
   readonly silent: number;
   /** Names of some of the silent members. */

@@ -1,10 +1,10 @@
 import type { LayerView, MemberRef } from '../../protocol/layer.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 
-/** The shortest timeout for an ack, and the timeout before anything was measured, ms. */
+/** MIN_MS is the shortest ack timeout. FIRST_MS is the ack timeout until a round trip has been measured. */
 const MIN_MS = 10;
 const FIRST_MS = 100;
-/** The first timeout for members of other zones, ms. */
+/** The ack timeout for members of other zones until a round trip to such a member has been measured, ms. */
 const FIRST_FAR_MS = 300;
 /** The ack timeout is based on the round trips of probes until this many broadcast acks have been measured. */
 const MEASURED_MIN = 8;
@@ -39,8 +39,8 @@ export class Timeouts {
   }
 
   /**
-   * The ack timeout for a message on a stream, ms. The transfer time depends on the bandwidth and on concurrent
-   * streams.
+   * The ack timeout for a message on a stream, ms: twice the slowest recent transfer, within bounds. Round trips cannot
+   * predict the transfer time, which depends on the bandwidth and on concurrent streams.
    */
   get streamMs(): number {
     return Math.min(STREAM_MAX_MS, Math.max(STREAM_MIN_MS, Math.ceil(2 * this.#slowestStreamMs)));

@@ -10,7 +10,10 @@ export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
  * because batches of broadcasts can arrive much faster than a leaf receives them.
  */
 export const UPDATES_UNSENT_MAX = 131_072;
-/** How long a broadcast is kept, ms. A leaf that has lost both core members finds others within this time. */
+/**
+ * How long a broadcast is kept, ms. That is long enough for a leaf to reconnect to other core members after it has lost
+ * both of its connections.
+ */
 export const UPDATE_MS = 30_000;
 
 export interface LoggedUpdate {

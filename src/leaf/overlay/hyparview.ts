@@ -52,7 +52,7 @@ export interface ViewSettings {
   readonly passive: number;
   /** Length of the random walks of shuffles and joins. */
   readonly steps: number;
-  /** A join's random walk adds the newcomer to the passive view of the member at which it has this many steps left. */
+  /** When a join's random walk has this many steps left, its current member adds the newcomer to its passive view. */
   readonly passiveSteps: number;
   /** How many neighbours, and how many members of the passive view, a shuffle contains. */
   readonly shuffleActive: number;
@@ -81,7 +81,7 @@ export const VIEW_SETTINGS: ViewSettings = {
 
 /** A neighbour that was silent for this many heartbeats has failed. */
 const SILENT_HEARTBEATS = 3;
-/** Maximum number of our neighbours that requests from other members may replace per second. */
+/** Rate limit on evicting our neighbours to make room for members that ask to become one, per second. */
 export const REPLACED_PER_SECOND = 10;
 /** The maximum number of member lists that we send to others per second. */
 export const LISTS_PER_SECOND = 20;
@@ -112,9 +112,9 @@ interface Asked {
 }
 
 /**
- * Keeps a few neighbours out of a cluster of any size, so that all members together are connected (HyParView: Leitão,
- * Pereira, Rodrigues 2007). Links always have two sides: a member becomes a neighbour only when it has accepted. This
- * differs from the paper in three points:
+ * Maintains links to a few neighbours, such that the links of all members form a connected graph at any cluster size
+ * (HyParView: Leitão, Pereira, Rodrigues 2007). Links are symmetric: a member becomes a neighbour only when it has
+ * accepted. This implementation differs from the paper in three points:
  *
  * - With each shuffle, a random member replaces a neighbour. Without this, isolated groups of members can arise. In
  *   such a group all active views are full, so no member looks for new neighbours, and no shuffle ever leaves the
@@ -135,7 +135,7 @@ export class HyParView {
   #lost: MemberRef[] = [];
   /** Members that refused since the last shuffle. */
   readonly #refused = new Set<string>();
-  /** What our last shuffle contained. */
+  /** The members that we sent in our last shuffle. They are evicted first when the reply overfills the passive view. */
   #given: readonly Observation[] = [];
   /** The number of shuffle replies that we still expect. */
   #awaited = 0;
@@ -165,7 +165,9 @@ export class HyParView {
     return dueMs;
   }
 
-  /** Joins through these contacts, whose names may be unknown (''). The first member passes none. */
+  /**
+   * Joins through these contacts. A contact's name may be '' if unknown. The cluster's first member has no contacts.
+   */
   join(nowMs: number, contacts: readonly MemberRef[]): void {
     this.#contacts = contacts;
     this.#planShuffle(nowMs);
@@ -295,7 +297,7 @@ export class HyParView {
     if (this.#neighbourOf(from.name) === undefined) return;
     this.#lose(nowMs, from.name, isLeaving ? 'left' : 'replaced');
     if (isLeaving) this.#passive.remove(from.name);
-    // The sender needs no neighbour.
+    // The sender has dropped us on purpose, so do not ask it to become a neighbour again until the next shuffle.
     else this.#refused.add(from.name);
     for (const other of others) this.#learn(nowMs, other);
     const [first] = others;
@@ -369,7 +371,7 @@ export class HyParView {
     this.#shuffleAtMs = nowMs + this.#pauseMs * (0.5 + this.#port.random());
   }
 
-  /** A random member replaces a neighbour. */
+  /** Asks a random member of the passive view to become a neighbour. If our active view is full, it replaces one. */
   #promote(nowMs: number): void {
     const [chosen] = this.#passive.sample(nowMs, 1);
     if (chosen) this.#ask(nowMs, chosen.member, true);
@@ -402,12 +404,12 @@ export class HyParView {
     this.#port.send(contact, { kind: 'join' });
   }
 
-  /** A contact or a lost neighbour. */
+  /** Picks a random member from the contacts that we joined through and the neighbours that have failed. */
   #remembered(): MemberRef | undefined {
     return this.#random([...this.#contacts, ...this.#lost]);
   }
 
-  /** Asks other members until there are enough neighbours. */
+  /** Asks members of the passive view to become neighbours, one for each free place in the active view. */
   #refill(nowMs: number): void {
     const missing = (): number => this.#settings.active - this.#neighbours.length - this.#asked.length;
     if (missing() <= 0 || this.#refused.size >= REFUSALS_MAX) return;

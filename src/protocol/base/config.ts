@@ -94,8 +94,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly mergeRemoteState: ((state: Uint8Array, join: boolean) => void) | undefined;
   /**
-   * Bytes to put into each ack to a member without layers (memberlist's AckPayload). Keep them below about
-   * 100 bytes.
+   * Returns the bytes to put into an ack (memberlist's AckPayload). It is not used when both members have hearsay's
+   * extensions, because the layers then fill the ack. Keep the result below about 100 bytes.
    */
   readonly pingPayload: (() => Uint8Array) | undefined;
   /** Protocols that run over the cluster in addition to membership. They need `extensions`. Default none. */
@@ -111,7 +111,7 @@ export interface EngineConfig extends TuningValues {
    * moment.
    */
   readonly sharesProcess: boolean;
-  /** Sends and receives the heartbeats of the fast profile. Default: the driver provides the offload. */
+  /** Sends and receives the heartbeats of the fast profile outside the engine. Default: the driver does this. */
   readonly heartbeats: HeartbeatOffload | undefined;
   /**
    * A log that records member events without creating an object for each. With a log, the engine emits 'logged' events

@@ -13,8 +13,8 @@ interface Item {
 }
 
 /**
- * Gossips messages of layers. In each gossip interval each message is sent to a few random members, until it
- * was sent as often as membership updates.
+ * Gossips the messages of layers. In every gossip interval, each message is sent to a few random members. A message is
+ * dropped once it reaches the same transmit limit that applies to membership updates.
  */
 export class LayerGossip {
   readonly #context: Context;
@@ -22,10 +22,7 @@ export class LayerGossip {
   #items: Item[] = [];
   #isScheduled = false;
 
-  /**
-   * `spread` sends a message of a layer to this many random members that have the layer, and returns how many
-   * it found.
-   */
+  /** `spread` sends a message to up to `count` random members that run `layer`, and returns how many it sent to. */
   constructor(context: Context, spread: (layer: number, message: Uint8Array, count: number) => number) {
     this.#context = context;
     this.#spread = spread;
@@ -51,7 +48,7 @@ export class LayerGossip {
     for (const item of this.#items) {
       const sent = this.#spread(item.layer, item.message, Math.min(config.gossipNodes, limit - item.sent));
       item.sent += sent;
-      // When no member has the layer, the message is finished.
+      // A message is finished at the transmit limit, or when no other member runs its layer (`sent` is 0).
       (sent === 0 || item.sent >= limit ? finished : unfinished).push(item);
     }
     this.#items = unfinished;

@@ -21,28 +21,30 @@ import { VersionCheck } from './versions.ts';
  */
 const TURN_POINTS = 1000;
 /**
- * The points per turn for merging the answer to a request of ours. That request is usually a join, and the program is
- * waiting for it. With the smaller TURN_POINTS, the merge would spend as much time between turns as in them, and three
- * times as much on a busy machine.
+ * Replaces TURN_POINTS when we merge the answer to our own request. That request is usually a join, which the program
+ * is waiting for. With the smaller TURN_POINTS, the pauses between turns would take as long as the work itself, and
+ * three times as long on a busy machine.
  */
 const OWN_TURN_POINTS = 5000;
-/** Cost of reading a node state, and of writing it into the table. */
+/** Cost in points (see TURN_POINTS) of reading one node state. Writing it into the table costs the same. */
 const NODE_POINTS = 0.5;
 /** Cost of the consequences of a change: an event, and updates to pass on. */
 const CHANGE_POINTS = 6;
 /**
- * Cost of a join that causes an event but no gossip. The program's thread handles these events during the next turn.
+ * Cost in points of a new member that we need not gossip about. It still causes a join event, which the program's
+ * thread handles during our next turn.
  */
 const LISTED_POINTS = 4;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;
 const APPLY_NODES = 160;
 /**
- * Maximum number of bytes for one call of the codec, and how many bytes cost a point. A node state has at most 64 KiB.
+ * CALL_BYTES is the most input for one call of the codec; a single node state (at most 64 KiB) always fits. Processing
+ * POINT_BYTES of input costs one point of the turn's work budget.
  */
 const CALL_BYTES = 256 * 1024;
 const POINT_BYTES = 256;
-/** Node states are copied into the codec by their average length. This many extra bytes allow for longer ones. */
+/** #index() estimates how many bytes to copy from the average size of a node state, and adds this safety margin. */
 const NODE_BYTES = 1024;
 /**
  * Maximum total bytes of the messages that wait to be merged. Further messages are refused, but the first one is always
@@ -71,12 +73,12 @@ interface Job {
   readonly bytes: number;
   readonly nodes: number;
   readonly join: boolean;
-  /** SOURCE of the node states. */
+  /** Where the node states come from: a value of SOURCE. */
   readonly source: number;
-  /** Lists with a lower rank come first. */
+  /** The job's priority, a value of RANK. Jobs with a lower rank are merged first. */
   readonly rank: number;
   readonly report: MergeReport;
-  /** Results of the check; undefined before it has begun. */
+  /** The state of the protocol version check; undefined until the validation of the list begins. */
   versions: VersionCheck | undefined;
   isChecked: boolean;
   readonly members: FilterMembers | undefined;
@@ -109,8 +111,9 @@ export class Merger {
   }
 
   /**
-   * Merges the node states of a push/pull, then calls `report`. Does so at once when the list is short and no other
-   * list is waiting. Do not change `message` until then. `isOurs`: it answers a request of ours.
+   * Merges the node states of a push/pull, then calls `report`. Do not change `message` until that call. The merge is
+   * synchronous if the list is short and no other list is waiting. `isOurs` is true when `message` answers our own
+   * request.
    */
   start(
     nowMs: number,
@@ -145,8 +148,8 @@ export class Merger {
     });
     this.#waitingBytes += message.length;
     if (this.#jobs.length > 1) return;
-    // Start in a later turn: a member that sends a long list has often just asked for ours, which was enough work for
-    // this turn.
+    // Defer a long list that we did not request to a later turn. Its sender has often just asked for our list too, and
+    // sending that was enough work for this turn.
     if (head.nodes > CHECK_NODES && !isOurs) timers.schedule(nowMs + PAUSE_MS, TIMER.mergeTurn, 0);
     else this.run(nowMs);
   }
@@ -209,7 +212,7 @@ export class Merger {
       if (left <= 0) return 0;
       const { at } = job;
       indexed = this.#index(job, APPLY_NODES);
-      // The list was readable during the check, so the caller must have changed it since.
+      // The list was readable during validation, so a failure now means that the caller has modified the message.
       if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state was changed while it was merged');
       left -= Math.max(this.#apply(nowMs, job, indexed), (job.at - at) / POINT_BYTES);
     }

@@ -14,7 +14,7 @@ export class VersionCheck {
   isAccepted = false;
   #incompatible: string | undefined;
 
-  /** `own` are our six version bytes. */
+  /** `own` holds our lowest, highest and current version: three bytes for the protocol, three for the delegate. */
   constructor(own: Uint8Array) {
     this.#own = own;
   }

@@ -10,7 +10,7 @@ import type { UnverifiedMembers } from './unverified-members.ts';
 export interface Scope {
   /** True when there can be members outside of the scope. */
   readonly isPart: boolean;
-  /** Number of members in the scope, of any status, as used in all formulas. */
+  /** Number of members in the scope, of any status. It is the cluster size by which timeouts and limits scale. */
   readonly memberCount: number;
   /** Number of living members in the scope, with ourselves. */
   readonly aliveCount: number;
@@ -22,7 +22,7 @@ export interface Scope {
   has(slot: number): boolean;
   /** False for a member in the scope that may be far away. It gets more time to answer. */
   isNear(slot: number): boolean;
-  /** Chooses random members in the scope. Arguments, result and picks are those of the member table. */
+  /** Like MemberTable.sample(), but chooses only among the members in the scope. Returns how many it chose. */
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
   /**
    * True when we accept an accusation by `accuser` against `subject` (both slots). `kind` is its type of MESSAGE.

@@ -17,10 +17,7 @@ export interface SuspicionRecord {
   readonly shortestMs: number;
   /** How the suspicion ended, or that it is still running. */
   readonly outcome: SuspicionOutcome;
-  /**
-   * True when the suspicion ended because the suspect's crash was observed, not by a timeout. Absent if the member that
-   * keeps this log does not report it.
-   */
+  /** True when the suspicion ended because the suspect's crash was observed, not by a timeout. Otherwise absent. */
   readonly hasCrashed?: boolean;
   readonly steps: SuspicionStep[];
 }
@@ -38,7 +35,9 @@ export class SuspicionLog {
    */
   #entries: (Suspicion | string | number)[] = [];
   #count = 0;
-  /** True when a suspicion has ended since keepNames(). */
+  /**
+   * True when a suspicion has ended since the last keepNames(), so that its entry may still lack the suspect's name.
+   */
   #hasUnnamed = false;
   readonly #members: Pick<TableView, 'name'>;
 

@@ -19,7 +19,7 @@ import {
 import { Summary } from './summary.ts';
 import type { UnverifiedMembers } from './unverified-members.ts';
 
-/** Minimum capacity for addresses, in members. */
+/** The address cache (#nameByAddress) is cleared when it is full. Its capacity is at least this many entries. */
 const ADDRESSES_MIN = 4096;
 
 /** At most this many IPs per second are looked up by a scan of the table. Further lookups use a map. */
@@ -70,7 +70,7 @@ export class TableView {
     this.#f64 = new Float64Array(kernels.table.arena);
   }
 
-  /** Number of entries of any status: n in the formulas. */
+  /** Number of members in the table, including dead and left ones. */
   get count(): number {
     return this.#word(HEADER.live);
   }
@@ -81,14 +81,17 @@ export class TableView {
   get livingCount(): number {
     return this.aliveCount + this.#word(TABLE.suspectCount);
   }
-  /** Sums over the living members: of their ring positions, and of their stateHash(). */
+  /**
+   * Checksums of the living members. `nameDigest` is the sum of their name hashes (their ring positions), and
+   * `stateDigest` is the sum of their stateHash() values.
+   */
   get nameDigest(): number {
     return this.#word(TABLE.nameDigest);
   }
   get stateDigest(): number {
     return this.#word(TABLE.stateDigest);
   }
-  /** The 64-bit form of these digests, as two u32 each. */
+  /** 64-bit versions of `nameDigest` and `stateDigest`, each as two u32: the digest, and a sum over a second hash. */
   get nameSums(): [number, number] {
     return [this.nameDigest, this.#word(TABLE.secondNameDigest)];
   }
@@ -148,18 +151,18 @@ export class TableView {
     const at = stringOffset(profiles, this.#row(slot, ROW.profileId));
     return at === 0 ? 0 : (profiles.u32[(at + PROFILE.layers) >>> 2] as number);
   }
-  /** True when the member has announced WATCH_BIT. */
+  /** True when the member supports crash detection through watch connections (it has announced WATCH_BIT). */
   canWatch(slot: number): boolean {
     return (this.layers(slot) & WATCH_BIT) !== 0;
   }
-  /** True when the member has announced REPAIR_BIT. */
+  /** True when the member detects missed updates itself, from the digests in heartbeats (it announced REPAIR_BIT). */
   isRepaired(slot: number): boolean {
     return (this.layers(slot) & REPAIR_BIT) !== 0;
   }
   isSelf(slot: number): boolean {
     return ((this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.self) !== 0;
   }
-  /** The EVIDENCE bits of a dead member. */
+  /** What the accuser of a dead member observed, such as a crash, as EVIDENCE bits. */
   evidence(slot: number): number {
     return (this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.evidence;
   }
@@ -219,7 +222,7 @@ export class TableView {
   textOf(nameId: number): string {
     return this.#texts.of(nameId);
   }
-  /** Decodes a name in a message. The texts of members' names are cached. */
+  /** Decodes a member name from the bytes of a message. The strings for known members come from a cache. */
   textAt(bytes: Uint8Array, at: number, length: number): string {
     return this.#texts.at(bytes, at, length);
   }
@@ -440,7 +443,7 @@ export class TableView {
     return found;
   }
 
-  /** The IP of a slot as a key; undefined when there is none. */
+  /** The map key (see hostKey()) for the IP of the member in this slot; undefined when the slot has no address. */
   #host(slot: number): number | string | undefined {
     const { profiles } = this.#kernels;
     const at = this.isUsed(slot) ? stringOffset(profiles, this.#row(slot, ROW.profileId)) : 0;

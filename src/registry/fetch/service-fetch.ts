@@ -40,7 +40,7 @@ interface Responder {
   readonly origins: readonly string[];
 }
 
-/** fetch() for `http://web.service.hearsay/` (docs/recipes.md). */
+/** A fetch() that sends a URL like `http://web.service.hearsay/` to an instance of that service (docs/recipes.md). */
 export class ServiceFetch {
   readonly #hosts: HostNames;
   readonly #signals: CallSignals;
@@ -141,8 +141,8 @@ export class ServiceFetch {
       this.#outliers.failed(call);
       return;
     }
-    // Count the success now, because the body may never be read. That resets the instance's streak of failures, so keep
-    // the old value in `streak`. If reading the body times out later, restore the streak and add one failure.
+    // Record a success now, because the caller may never read the body. That resets the instance's count of consecutive
+    // failures, so keep the old count in `streak`. If reading the body times out later, restore the count plus one.
     const streak = this.#outliers.succeeded(call);
     afterBody(response, (wasReading) => {
       if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
@@ -154,7 +154,8 @@ export class ServiceFetch {
    * instance's member dies.
    */
   async #send(request: ServiceRequest, instance: Instance<unknown> | undefined): Promise<Response> {
-    // Do not use call.signal: it stops watching at ok(), and the body may still stall afterwards.
+    // Open a separate watch that aborts when the instance's member dies. The balancer's `call.signal` would not do: it
+    // stops watching at call.ok(), when the headers arrive, but the body may still stall after that.
     const watch = instance && this.#signals.open(instance);
     const controller = watch?.controller ?? new AbortController();
     const abort = (): void => controller.abort(request.source.signal.reason);

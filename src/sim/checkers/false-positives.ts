@@ -12,7 +12,7 @@ export class FalsePositiveChecker implements Checker {
   readonly #max: number;
   /** Number of dead declarations about running members, summed over all observers. */
   count = 0;
-  /** The members that they were about. */
+  /** Names of the members that were declared dead while they were running. */
   readonly members = new Set<string>();
 
   /** `isUp` says whether a member runs. More than `max` dead declarations of running members are a violation. */

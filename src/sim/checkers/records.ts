@@ -22,7 +22,7 @@ export class RecordChecker {
   /** Identifies the checker in its errors. */
   readonly name = 'records';
   readonly #written = new Map<string, Written[]>();
-  /** The latest stamp that each node has seen, by node and process. */
+  /** The record with the latest timestamp that each process has seen, keyed by node name and `life`. */
   readonly #latest = new Map<string, StateEntry>();
   readonly #wallMs: () => number;
 
@@ -37,9 +37,9 @@ export class RecordChecker {
     const id = `${node.name} ${life}`;
     map.observer = (entry, isLocal) => {
       const latest = this.#latest.get(id);
-      // A local write must be later than every stamp that its node has seen, unless it reactivates a dormant tombstone
-      // (`isAwakened`). That is a copy that a few nodes keep after the others have collected the tombstone. Its stamp
-      // is derived from the original deletion, and not taken from the clock.
+      // A local write must have a later timestamp than every record that its node has seen. The exception is a
+      // reactivated tombstone (`isAwakened`): a few nodes keep a dormant copy after the others have garbage-collected
+      // the tombstone. When they write it again, its timestamp derives from the original deletion, not from the clock.
       const isAwakened = isLocal && entry.kind === KIND.tombstone && decodeValue(entry.value)?.base.timeMs === 0;
       if (isLocal && !isAwakened && latest && compare(entry, latest) <= 0) {
         throw new Error(
@@ -68,7 +68,7 @@ export class RecordChecker {
       const { key } = (survivors[0] as Written).entry;
       const space = parseKey(key)?.space;
       if (space === SPACE.horizon) continue;
-      // The namespace of a node that is gone is removed.
+      // Skip keys in the private namespace of a node that is down, because the map removes that namespace.
       if (space === SPACE.own && !isUp(nodeOf((survivors[0] as Written).entry.writer))) continue;
       const newest = survivors.map(({ entry }) => entry).reduce((a, b) => (supersedes(b, a) ? b : a));
       const held = map.record(key);

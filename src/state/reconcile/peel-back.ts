@@ -60,9 +60,9 @@ export class PeelBackConversation implements Conversation {
   readonly #entriesMax: number;
   #batchBytes = FIRST_BYTES;
   /**
-   * Our position in the store's list of recent changes (RecentView), which we walk from newest to oldest. The list
-   * numbers its changes with increasing stamps. Each record with this stamp or a later one has been sent, or has
-   * arrived since the exchange began.
+   * Our cursor in the store's list of recent changes (RecentView), which we walk from newest to oldest. It is a stamp,
+   * the sequence number of a change. Only records with a lower stamp remain to be sent: the others were already sent,
+   * or arrived after the exchange began.
    */
   #before: number;
   #isDry = false;

@@ -3,15 +3,18 @@ const PAGE_MASK = (1 << PAGE_BITS) - 1;
 const CAPACITY_MIN = 64;
 
 /**
- * Slots in the order in which their records last changed here, newest first: the activity list of "peel back and rumor"
- * (Demers et al. §1.5). A record that is new for anybody moves to the front. So a difference between two stores is
- * usually found near the front.
+ * The slots of a store's records, ordered by their last local change, newest first: the activity list of "peel back and
+ * rumor" (Demers et al. §1.5). Each store moves a new or updated record to the front, so the differences between two
+ * stores are usually near the front.
  *
  * A slot that changes is appended to an array. Its earlier entry stays there, unused, until the array is full and is
  * compacted. So a change costs O(1), and the array has at most twice as many entries as there are slots.
  */
 export class RecentList {
-  /** Slots and their stamps, oldest first. An entry is obsolete ("empty") when its slot has since got a newer stamp. */
+  /**
+   * Parallel arrays with one entry per change, oldest first: the slot that changed, and the change's sequence number
+   * (its stamp). An entry is obsolete ("empty") once its slot has changed again.
+   */
   #slots = new Uint32Array(CAPACITY_MIN);
   #stamps = new Float64Array(CAPACITY_MIN);
   #end = 0;

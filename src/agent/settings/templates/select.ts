@@ -1,10 +1,11 @@
-// `include` and `exclude` of go-sockaddr. Each selector combines the values of "a|b" in its own way.
+// The `include` and `exclude` filters of go-sockaddr's address templates. A filter names a selector, such as `flags`,
+// and one or more values ("a|b"). Each selector has its own rule for combining several values.
 import { BlockList, isIP } from 'node:net';
 import type { Addresses, InterfaceAddress } from './interfaces.ts';
 import { lookUp, refusal } from './refusal.ts';
 
 type Test = (one: InterfaceAddress) => boolean;
-/** Filters addresses. An address stays when the result of its test equals `isKept`, which is true for `include`. */
+/** Filters addresses by `value`. Keeps the matches if `isKept` is true (`include`), else the rest (`exclude`). */
 type Selector = (all: Addresses, value: string, isKept: boolean) => Addresses;
 
 const NOT_FORWARDED =

@@ -1,10 +1,10 @@
 import { type NetworkFaults, splitOff } from '../testbed.ts';
 
-/** After their faults, the shards must settle within this time, ms. */
+/** Once the injected faults are over, the shards must settle within this time, ms. */
 export const SHARDS_SETTLE_MS = 90_000;
 const POLL_MS = 500;
 
-/** What each host of a run does. */
+/** The program that each shard host executes in a chaos test. */
 export interface HostProgram {
   startLoad(): void;
   /** The number of hosts; 0 until the shards have settled. */
@@ -21,7 +21,10 @@ export type ResultOf<Program, Method extends keyof Program> = Program[Method] ex
   ? Awaited<Result>
   : never;
 
-/** Processes that run a program, and one ledger for all: simulated, or real in network namespaces. */
+/**
+ * The environment of a chaos test: processes that each run `Program`, and one shared log (the ledger) of what they
+ * record. The processes are either simulated, or real ones in network namespaces.
+ */
 export interface HostTestbed<Program, Entry> {
   readonly nowMs: number;
   /** The clock of the hosts, ms since 1970. */
@@ -58,7 +61,7 @@ export function describeFault({ kind, hosts, atMs, ms }: Omit<HostFault, 'kind'>
 
 /** The running hosts of a testbed, and the faults that strike them. */
 export class Hosts {
-  /** The oldest first. */
+  /** The names of the running hosts, in the order in which they were started. */
   readonly names = new Set<string>();
   /** The longest time that the shards needed to settle, ms. */
   slowestSettleMs = 0;
