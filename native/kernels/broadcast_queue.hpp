@@ -1,6 +1,8 @@
-// A broadcast queue in one arena that sends each message a limited number of times. The specification is
-// src/kernels/js/broadcast-queue.ts, which also explains how the two lanes share a packet. After the same
-// calls both leave the same bytes.
+// A broadcast queue in one arena that sends each message a limited number of times. It has two sub-queues, called
+// lanes: one for membership updates and one for user messages.
+//
+// The specification is src/kernels/js/broadcast-queue.ts, which also explains how the lanes share a packet. Given the
+// same calls, both implementations leave the same bytes in the arena.
 #pragma once
 
 #include <algorithm>
@@ -46,9 +48,9 @@ class BroadcastQueue {
     return queued;
   }
 
-  /// Queues gossip for the member table's list of changes, starting at index `first`. Each change that is marked for
-  /// relaying is encoded as one update. Normally returns the length of that list. If `may_evict` is false and an update
-  /// does not fit into the queue, it stops there and returns the index of that change.
+  /// Queues one gossip update for each change in the member table's change list that is marked for relaying, starting
+  /// at index `first`. Normally returns the length of that list. If `may_evict` is false and an update does not fit
+  /// into the queue, it stops there and returns the index of that change.
   uint32_t relay(const MemberTable& members, const RecordView& records, uint32_t first, bool may_evict) {
     view_.word(layout::queue::finishedCount) = 0;
     const MemberRows& rows = members.rows();
@@ -89,7 +91,7 @@ class BroadcastQueue {
     if (found != 0) remove(found - 1);
   }
 
-  /// Keeps the first `keep` entries of lane 0 or 1.
+  /// Drops all but the first `keep` entries of a lane: 0 for membership updates, 1 for user messages.
   void prune(uint32_t lane_number, uint32_t keep) {
     view_.word(layout::queue::finishedCount) = 0;
     BroadcastLane& victims = lane(lane_number);
@@ -97,7 +99,7 @@ class BroadcastQueue {
   }
 
  private:
-  /// A message in the section `in`.
+  /// Describes a message to enqueue, whose bytes are in the arena's input section (`in`).
   struct Message {
     uint32_t key = 0;
     uint32_t offset = 0;
@@ -128,7 +130,7 @@ class BroadcastQueue {
     return bytes <= budget() + freed;
   }
 
-  /// Bytes that queued messages may use.
+  /// The bytes that queued messages may use: three quarters of the heap.
   uint32_t budget() const { return view_.heap_bytes - (view_.heap_bytes >> 2); }
 
   bool enqueue_message(const Message& message) {
@@ -189,7 +191,8 @@ class BroadcastQueue {
     }
   }
 
-  /// Evicts the last entry of the user lane, or else of `lane`. Returns false when both are empty.
+  /// Evicts the last queued user message or, if there is none, the last entry of `lane`. Returns false when there is
+  /// nothing to evict.
   bool evict_last(BroadcastLane& lane) {
     BroadcastLane& victims = user_.count() > 0 ? user_ : lane;
     if (victims.count() == 0) return false;

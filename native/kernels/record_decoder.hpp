@@ -21,7 +21,7 @@ class RecordDecoder {
   /// The end of the used part of the scratch section, as an offset into the arena. Byte fields that were encoded as
   /// lists of integers are unpacked at this offset.
   uint32_t scratch_top = 0;
-  /// Where the last body ended.
+  /// The offset at which the most recently decoded message body ended.
   uint32_t pos = 0;
   /// Set when the body of a compress message was read: its algorithm, and the position of its compressed bytes.
   uint32_t algo = 0;
@@ -104,7 +104,8 @@ class RecordDecoder {
 
   static constexpr uint32_t bit(Field field) { return 1u << static_cast<uint32_t>(field); }
 
-  /// `more` are fields that cannot occur in the list form.
+  /// Builds an Order from `fields`. `more` is a mask of additional fields, which can occur only when the message is
+  /// encoded as a map and not as a list.
   template <typename... Fields>
   static constexpr Order make_order(uint32_t more, Fields... fields) {
     return {(bit(fields) | ... | more), sizeof...(fields), {fields...}};
@@ -285,8 +286,8 @@ class RecordDecoder {
     return reader.skip();
   }
 
-  /// Reads a byte field and returns the offset of its content. If it was written as a list, it is unpacked
-  /// into scratch.
+  /// Reads a byte-string field and sets `offset` to the start of its content. A field that was encoded as a list of
+  /// integers is first unpacked into the scratch section.
   bool take_bytes(msgpack::Reader& reader, uint32_t& offset) {
     if (!reader.read_bytes()) return false;
     offset = reader.start();

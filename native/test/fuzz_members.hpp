@@ -207,7 +207,7 @@ class Members {
         hurt((input.u8() & 1) != 0 ? names : profiles, input);
         break;
       case 14:
-        // The codec's arena is not ours, but we read its records.
+        // Damage the codec's arena. The table does not own that arena, but merge() reads records from it.
         codec.memory.damage(input);
         merge(input.u8() % (CodecMemory::kRecords + 1), input.u8());
         codec.memory.reset();
@@ -238,7 +238,7 @@ class Members {
     }
   }
 
-  /// Marks a member as verified, as the engine does.
+  /// Sets the row's `heard` flag, as the engine does when it has heard from the member directly.
   void hear(uint32_t slot) {
     using namespace layout;
     rows.data()[table::outOffset + kOut * change::stride + kPicks * 4 + slot * row::stride + row::flags] |=
@@ -288,7 +288,8 @@ class Members {
     codec.memory.reset();
   }
 
-  /// Writes valid records of a few names, so that updates often concern known members.
+  /// Merges mostly valid records. Their names come from a small set, so they often refer to members already in the
+  /// table.
   void known_names(Input& input) {
     using namespace layout;
     static constexpr uint8_t kKinds[] = {message::alive, message::alive, message::suspect, message::dead,

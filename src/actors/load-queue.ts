@@ -24,7 +24,7 @@ interface Waiter {
 export class LoadQueue {
   readonly #clock: ShardClock;
   readonly #limitMs: number;
-  /** The oldest first. */
+  /** The queued loads for calls and for alarms, each with the oldest first. */
   readonly #calls = new Set<Waiter>();
   readonly #alarms = new Set<Waiter>();
   #running = 0;
@@ -35,8 +35,8 @@ export class LoadQueue {
   }
 
   /**
-   * Waits for a free place. The result is false when the load is refused; otherwise the caller must call leave()
-   * afterwards.
+   * Waits until a load may start. The result is false when the load is refused. After true, the caller must call
+   * leave() when the load has ended.
    */
   enter(isForAlarm: boolean): boolean | Promise<boolean> {
     if (this.#running < LOADS_MAX) {

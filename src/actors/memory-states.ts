@@ -10,10 +10,7 @@ export class MemoryStates implements States, Session {
   readonly #cache: StateCache;
   /** The size of what pack() would return, bytes. */
   #bytes = HEADER.length;
-  /**
-   * No alarm is due before this time. A poll for an earlier time therefore need not scan the actors, and most polls are
-   * such polls.
-   */
+  /** No alarm is due before this time. This lets most polls for due alarms return without scanning the actors. */
   #noAlarmBefore = Number.NEGATIVE_INFINITY;
 
   constructor(packed: Uint8Array | undefined, clock: ShardClock, idleMs: number, isBusy: (key: string) => boolean) {

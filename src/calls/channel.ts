@@ -4,13 +4,16 @@ import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from './link-port.t
 /** Flow-control credit is piggybacked on data. Without data, it is sent alone once this much has accumulated. */
 const CREDIT_BYTES = WINDOW_BYTES / 4;
 
-/** What both ends of a link do on the application's thread: framing and flow control. */
+/**
+ * The base class for both ends of a link (a persistent stream between two members). It does framing and flow control,
+ * on the application's thread.
+ */
 export abstract class Channel {
   readonly id: number;
   readonly member: string;
   protected readonly writer = new FrameWriter();
   protected readonly reader = new FrameReader();
-  /** Bytes that the other side still accepts. */
+  /** The flow-control window: how many more bytes we may send before the other side grants new credit. */
   protected windowBytes = WINDOW_BYTES;
   #creditBytes = 0;
   readonly #onFrame = (frame: Frame): void => this.onFrame(frame);
@@ -54,7 +57,7 @@ export abstract class Channel {
     return this.writer.bytes > 0 && this.windowBytes >= FRAME_HEAD_BYTES;
   }
 
-  /** Adds the commands of this turn. */
+  /** Appends to `commands` the link commands, such as writes, that have accumulated in this turn of the event loop. */
   abstract flush(commands: LinkCommand[]): void;
 
   protected abstract onFrame(frame: Frame): void;

@@ -158,7 +158,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     );
   }
 
-  /** @internal Makes the Cluster of an engine that other code drives, for hearsay/sim. */
+  /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
   static [ATTACH]({ settings, clock, openBridge, driveMaps, logger = silentLogger }: Attachment): Cluster {
     const cluster = new Cluster(settings, logger, clock);
     cluster.#driveMaps = driveMaps;
@@ -167,7 +167,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return cluster;
   }
 
-  /** @internal Its simulated process has ended. */
+  /** @internal Called by the simulator when it crashes this node's process. Aborts the signals of all shards. */
   [CRASH](): void {
     this.#shards.abortAll();
   }
@@ -472,7 +472,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Diagnostics for operators: whether members agree and answer, why one was declared dead, how updates spread. */
   readonly admin: ClusterAdmin;
 
-  /** The keys of this node. rotate() changes those of all members. */
+  /** Manages this node's encryption keys. Its rotate() changes the keys of all members. */
   readonly keys: ClusterKeys;
 
   /**
@@ -552,7 +552,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#logger.info({ cluster: this.name }, 'cluster stopped');
   }
 
-  /** Lets events reach the program. */
+  /** Starts delivering the calls and events that were held back during startup. */
   #release(): void {
     this.#calls.release();
     this.#slices.release();

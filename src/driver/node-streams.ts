@@ -9,7 +9,7 @@ import { Pace } from './pace.ts';
 import { StreamBudget } from './stream-budget.ts';
 import type { NodeWorld } from './world.ts';
 
-/** Calls the engine, then does what it asks for. */
+/** Runs `step`, which calls the engine, and then performs the actions that the engine has requested. */
 type Turn = <T>(step: (nowMs: number) => T) => T;
 
 /** What streams need from the outside world. */
@@ -23,10 +23,12 @@ export class NodeStreams {
   readonly budget: StreamBudget;
   readonly ownState: OwnState;
   isStopped = false;
-  /** Returns the links of a kind; undefined when nobody would answer on such a link. */
+  /**
+   * Returns the manager of the links (persistent streams) of this kind; undefined when this node does not serve them.
+   */
   links: (kind: LinkKind) => PeerLinks | undefined = () => undefined;
   readonly pace: Pace;
-  /** The watch connections of other members, the oldest first. */
+  /** Idle connections that other members keep open to notice at once when this process ends. The oldest comes first. */
   readonly watchers = new Set<StreamConnection>();
 
   constructor(engine: GossipEngine, world: StreamWorld, turn: Turn, bytesMax?: number) {
@@ -68,8 +70,8 @@ export class NodeStreams {
   }
 
   /**
-   * Works on an answer, one turn at a time, until it is complete. `done` is not called when `isOver` returns
-   * true or the node has stopped.
+   * Finishes a deferred answer by calling its `rest` function, once per turn of the event loop, and then calls `done`.
+   * `done` is not called when `isOver` returns true or the node has stopped.
    */
   complete(answer: StreamAnswer, isOver: () => boolean, done: (answer: StreamAnswer) => void): void {
     const { rest } = answer;

@@ -5,7 +5,9 @@ import * as layout from './layout.ts';
 /** What the addon's `abi()` returns: every constant that both languages share, under its TypeScript name. */
 export type Abi = Readonly<Record<string, number | string | Readonly<Record<string, number>>>>;
 
-/** The constants of the TypeScript side, in the form of Abi. C++ must have the same ones. */
+/**
+ * Collects the TypeScript side's values of the constants that it shares with C++. The addon must have the same values.
+ */
 export function ownAbi(): Abi {
   const all: Record<string, number | string | Readonly<Record<string, number>>> = {};
   for (const [name, value] of [...Object.entries(layout), ...Object.entries(contract)]) {

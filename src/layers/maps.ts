@@ -5,7 +5,7 @@ import type { AnyCommand, Command } from './command.ts';
 
 /** Argument of the command `send`. */
 export interface MapUnicast {
-  /** The receiver's name, or '' for a note to this layer. */
+  /** The receiver's name. '' means that `data` is a control message for the local maps layer itself. */
   readonly to: string;
   readonly data: Uint8Array;
   readonly isReliable: boolean;

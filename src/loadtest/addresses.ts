@@ -20,7 +20,7 @@ export function ipOf(index: number, out = new Uint8Array(4)): Uint8Array {
   return out;
 }
 
-/** Returns -1 when this is no node's address. */
+/** Returns the index of the node with this IP address, or -1 when it is no node's address. */
 export function indexOf(ip: Uint8Array): number {
   if (ip.length !== 4 || ip[0] !== 127 || (ip[1] as number) < FIRST) return -1;
   return ((((ip[1] as number) - FIRST) << 16) | ((ip[2] as number) << 8) | (ip[3] as number)) - 1;

@@ -8,7 +8,7 @@ import { Wheel } from './wheel.ts';
 const PAUSED_PACKETS_MAX = 256;
 /** Maximum number of node turns in one call of run(). */
 const TURNS_MAX = 24;
-/** A turn in which a slice leader forwards updates to its whole slice counts as this many additional turns. */
+/** The extra cost, in turns, of a turn in which a leader forwards updates to all members of its group (its slice). */
 const LEADER_TURNS = 12;
 /**
  * Periodic work has the lowest priority. To keep it from starving, each call of run() gives one turn to periodic work
@@ -21,18 +21,19 @@ const WAIT_MS_MAX = 1000;
  * when the thread cannot keep up:
  *
  *   1. work that other members wait for: answers, and the steps of a dead declaration
- *   2. slice leaders, whose packets get fuller while they wait
- *   3. periodic work and acting on the journal, once the leaders of all threads have caught up. Otherwise nodes would
- *      compare their digests too early, and repair updates that the leaders are about to deliver
+ *   2. slice leaders, which forward updates to a group of members. A delay lets them put more updates in each packet
+ *   3. periodic work, and processing the updates that the socket has merged on the fast path. This waits until the
+ *      leaders of all threads have caught up. Otherwise nodes would compare their digests too early, and repair
+ *      updates that the leaders are about to deliver
  */
 export class Scheduler {
   readonly lateness = new Lateness();
   readonly #urgent: Wheel<LoadNode>;
   readonly #leaders: Wheel<LoadNode>;
   readonly #periodic: Wheel<LoadNode>;
-  /** How late the last leader with an update was, ms. run() sets it. */
+  /** The largest delay in the last run() of a slice leader that had updates to forward, ms. */
   leaderLateMs = 0;
-  /** The node whose packets are in the shared codec. */
+  /** The node whose received packets wait in the codec that all nodes share, until handleCollected() processes them. */
   #collecting: LoadNode | undefined;
 
   constructor(nowMs: number) {
@@ -55,7 +56,10 @@ export class Scheduler {
     node?.driver.handlePackets();
   }
 
-  /** The socket has handled a datagram for the node on the fast path. */
+  /**
+   * Call this when the socket has merged a datagram directly into the node's member table (the fast path). Schedules a
+   * turn in which the node's engine processes the changes.
+   */
   onUpdates(nowMs: number, node: LoadNode): void {
     node.hasUpdates = true;
     this.#plan(node, node.isLeader ? nowMs : nowMs + SETTLE_MS);

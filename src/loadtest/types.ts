@@ -14,7 +14,7 @@ export interface ThreadInput {
   readonly index: number;
   readonly threads: number;
   readonly nodes: number;
-  /** 0: the nodes have no zone. */
+  /** The number of zones. 0 means that the nodes have no zone. */
   readonly zones: number;
   readonly profile: ProfileName;
   readonly tuning: Partial<EngineConfig>;
@@ -27,7 +27,7 @@ export interface ThreadInput {
   readonly startedMs: number;
   /** How often a node tries to reach a failed member, as in a Cluster, ms. */
   readonly rejoinIntervalMs: number;
-  /** Shared by all threads, for ThreadProgress. */
+  /** Shared memory in which each thread publishes how far it has got (see ThreadProgress). */
   readonly progress: Float64Array;
 }
 
@@ -37,8 +37,8 @@ export type Fault =
   /** Blocks everything between the nodes below `border` and the others. */
   | { readonly kind: 'partition'; readonly border: number }
   /**
-   * These nodes lose the share `ratio` of their incoming packets. Unless `oneWay` is set, they also lose that share of
-   * their outgoing ones. The fault is on and off for `periodMs` in turn, or always on if that is 0.
+   * Packet loss at `nodes`: they lose the share `ratio` of their incoming packets and, unless `oneWay` is set, of their
+   * outgoing ones. The fault switches on and off every `periodMs`. If that is 0, it is always on.
    */
   | {
       readonly kind: 'some';
@@ -108,7 +108,7 @@ export interface Sample {
   readonly sendDrops: number;
   /** Packets and bytes that each live node has sent. Set only if the sample was requested with `isFull`. */
   readonly perNode: { readonly packets: Float64Array; readonly bytes: Float64Array } | undefined;
-  /** Only in full samples. */
+  /** Statistics of the broadcasts. Set only if the sample was requested with `isFull`. */
   readonly broadcasts: BroadcastCounts | undefined;
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
   /** How late the engines' timers fired, ms: mean and maximum. */
@@ -122,8 +122,8 @@ export interface BroadcastCounts {
    */
   readonly arrivals: Uint32Array;
   readonly reports: Uint32Array;
-  /** Packets with a message. */
+  /** The number of packets that carried a test broadcast. */
   readonly copies: number;
-  /** Sum of the members that the reports counted. */
+  /** The total number of deliveries according to the senders' delivery reports. */
   readonly counted: number;
 }

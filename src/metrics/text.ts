@@ -7,7 +7,7 @@ export interface Metric {
 }
 
 export interface Sample {
-  /** What follows the metric's name: histograms and summaries have several values. */
+  /** A suffix for the metric's name, which distinguishes the series of a histogram or summary. */
   readonly suffix?: '_bucket' | '_sum' | '_count';
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;

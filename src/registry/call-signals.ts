@@ -24,7 +24,7 @@ export class CallSignals {
     this.#memberAt = memberAt;
   }
 
-  /** The controller of a call to an instance. Call `release` when the call has ended. */
+  /** Creates and tracks the AbortController for a call to `instance`. Call `release` when the call has ended. */
   open(instance: Instance<unknown>): { readonly controller: AbortController; readonly release: () => void } {
     const call = { controller: new AbortController(), instance, member: instance.member };
     this.#watch(call);

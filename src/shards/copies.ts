@@ -50,7 +50,10 @@ interface Activation {
   /** The batch that new calls join. */
   batch: Batch;
   hasAnswered: boolean;
-  /** Set while a handoff waits for running calls (see Nesting). */
+  /**
+   * Set while a handoff waits for running calls: the time at which that wait began. Nested calls carry it as their
+   * priority (see Nesting).
+   */
   priority: number | undefined;
 }
 
@@ -68,24 +71,24 @@ export class Copy {
    * copy in doubt answers no calls until it has been compared with the copies of other hosts.
    */
   isSuspended = false;
-  /** Set for a copy in doubt (one that another host may have replaced): the host where a survey found another copy. */
+  /** For a suspended copy: the host on which another copy was found. This copy is sent there for comparison. */
   rival: Host | undefined;
   /**
-   * Set for a copy that this host has created empty: the hosts that it surveyed beforehand, and the time, ms since
-   * 1970.
+   * Set if this host has created the copy with no state, because it found no existing copy. `view` has the hosts that
+   * it asked, and `at` is the time, ms since 1970.
    */
   creation: { readonly view: View; readonly at: number } | undefined;
   /** True while a task has exclusive access to the copy. */
   isBusy = false;
   /** True when `lose` has failed. The copy still exists, but its state is lost. */
   isStateLost = false;
-  /** `gain` has just failed, and the retry is not due yet. */
+  /** True while the copy waits for its next attempt to open, after `gain` has failed. */
   isResting = false;
-  /** The hosts that have refused an offer of this copy. */
+  /** The hosts that have refused to take over this copy. */
   refusedBy: readonly string[] = [];
-  /** True during the backoff period after a refusal, in which the copy stays here and is not offered. */
+  /** True during the backoff after a refused handoff. Meanwhile the copy is not offered to other hosts. */
   isStaying = false;
-  /** The number of such backoff periods so far. It is used to make them grow. */
+  /** The number of backoffs after refused handoffs so far. Each one doubles the length of the next, up to a limit. */
   stays = 0;
 
   constructor(id: number, epoch: Epoch, lineage: Lineage, state: Uint8Array | undefined) {
@@ -95,7 +98,7 @@ export class Copy {
     this.state = state;
   }
 
-  /** Takes the copy out of doubt, with a new epoch. */
+  /** Ends the suspension (see `isSuspended`) and gives the copy a new epoch, so that it can be opened again. */
   revive(epoch: Epoch): void {
     this.epoch = epoch;
     this.phase = 'packed';
@@ -103,7 +106,10 @@ export class Copy {
     this.rival = undefined;
   }
 
-  /** True when a call of this priority may run. */
+  /**
+   * True when a call may run now. An open copy admits all calls. A copy that is closing for a handoff admits only
+   * nested calls whose `priority`, the start time of a handoff, is not later than its own (see Nesting).
+   */
   admits(priority: number | undefined): boolean {
     if (this.isSuspended) return false;
     return this.phase === 'open' || (priority !== undefined && priority <= (this.activation?.priority ?? -1));
@@ -114,9 +120,9 @@ export class Copy {
 export class Copies {
   /** The shards that this host will not claim again until their retry delay has passed. */
   readonly abandoned = new Set<number>();
-  /** Failures of `gain` or of the job in a row. */
+  /** The number of consecutive failures of the `gain` callback, or of the job that it runs. */
   failures = 0;
-  /** Calls of `onLoss` that have not ended. A drain waits for them, because the process may exit after it. */
+  /** The number of `onLoss` callbacks still running. A drain waits for them, because the process may then exit. */
   pendingLosses = 0;
   readonly losses: Losses;
   readonly onChange: CopyPort['onChange'];
@@ -160,14 +166,15 @@ export class Copies {
   }
 
   /**
-   * Returns the shard's change counter on this host. If two rounds of a survey (see Claims) see the same value, the
-   * shard has not passed through this host between them.
+   * Returns a counter that grows whenever this host adds, merges or removes its copy of the shard. A host that searches
+   * for the shard (see Claims) compares two readings: if they are equal, the shard has not passed through here in
+   * between.
    */
   version(id: number): number {
     return this.#versions.get(id) ?? 0;
   }
 
-  /** Adds a copy, or records that another copy was merged into it. */
+  /** Stores a copy and increments the shard's version(). Also call it after merging another copy into this one. */
   put(copy: Copy): void {
     this.#copies.set(copy.id, copy);
     this.#changed(copy.id);
@@ -188,7 +195,7 @@ export class Copies {
     else if (!copy.isStateLost) this.#context.counters.dropped++;
   }
 
-  /** The copy goes on without its state. */
+  /** Discards the copy's state and reports the loss. The copy itself is kept. */
   loseState(copy: Copy): void {
     if (this.#callbacks.isJob) this.#context.counters.dropped++;
     else this.reportLoss({ id: copy.id, reason: 'fault', state: copy.state });
@@ -211,7 +218,7 @@ export class Copies {
       });
   }
 
-  /** Puts a copy in doubt. It answers nothing from now on. */
+  /** Suspends a copy because another host may have replaced it. It admits no calls until revive(). */
   suspend(copy: Copy): void {
     if (copy.isSuspended) return;
     copy.isSuspended = true;
@@ -228,7 +235,7 @@ export class Copies {
     if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
 
-  /** Keeps a copy from being offered for a while. */
+  /** Keeps the copy on this host for `ms`: until then it is not offered to other hosts. */
   keep(copy: Copy, ms: number): void {
     copy.isStaying = true;
     copy.refusedBy = [];
@@ -274,8 +281,8 @@ export class Copies {
     };
     copy.phase = 'opening';
     copy.activation = activation;
-    // Make each read of the signal first check whether another host may have replaced this copy. Actors do not need
-    // that check: their calls are held instead, and they run nothing in the background.
+    // Make each read of `abort.signal` first check whether another host may have replaced this copy. Actors need no
+    // such check, because their incoming calls are held back in that case, and they run nothing in the background.
     if (!this.#callbacks[ACTOR_HOOKS]) guardSignal(abort.signal, () => this.#mayBeReplaced() && this.suspend(copy));
     let gained: unknown;
     try {
@@ -342,7 +349,7 @@ export class Copies {
     copy.activation = undefined;
   }
 
-  /** Calls `merge`. Resolves with undefined when there is none, or it has failed. */
+  /** Calls the program's `merge` callback. Resolves with undefined if there is no such callback or if it fails. */
   async merge(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Promise<Uint8Array | undefined> {
     const { merge } = this.#callbacks;
     if (!merge) return undefined;
@@ -394,7 +401,8 @@ export class Copies {
   }
 
   #run({ value }: Activation, from: string, { key, data: given, headers }: ParsedCall): unknown {
-    // The answer is bytes, unless the host has ACTOR_HOOKS.
+    // The program's `answer` callback always gets bytes. `given` has another type only on a host of actors
+    // (ACTOR_HOOKS).
     const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;
@@ -485,7 +493,7 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
 }
 
-/** Throws for anything but bytes, a text or nothing. */
+/** Converts a callback's result to bytes. Throws unless it is a Uint8Array, a string or undefined. */
 function bytesIn(value: unknown): Uint8Array | undefined {
   if (value === undefined) return undefined;
   if (typeof value === 'string') return bytesOf(value);
@@ -494,7 +502,7 @@ function bytesIn(value: unknown): Uint8Array | undefined {
   throw new TypeError(`expected it to return bytes or a text, got ${value === null ? 'null' : typeof value}`);
 }
 
-/** Throws for an answer that cannot be sent. */
+/** Encodes the result of the `answer` callback as a reply. Throws if it has an unsupported type or is too large. */
 function resultOf(answer: unknown): Uint8Array {
   if (answer === REDIRECT) return encodeResult(RESULT.moved, '');
   const data = answer instanceof Uint8Array ? answer : textIn(answer);

@@ -10,17 +10,17 @@ import type { SharedByHosts } from './shard-host.ts';
 import { surveyStatus } from './status.ts';
 import type { ShardsStatus } from './types.ts';
 
-/** Names of shards and singletons. */
+/** The valid names for cluster.shards() and cluster.singleton(). */
 export const NAME_PATTERN = /^[\w.:/-]{1,128}$/;
-/** Maximum number of names that one member opens. */
+/** Maximum number of shard sets and singletons that one member can open. */
 export const SHARD_NAMES_MAX = 1024;
 /** How long an overview waits for the first synchronization of the map of hosts, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
 /**
- * Returns the handler of control messages for a member that has opened no shards. The handler replies with a record
- * that describes this process as a mere caller. That tells a host that any host record from an earlier process with
- * this member's name is obsolete.
+ * Returns the handler of control messages for a member that has opened no shards. The handler replies that this process
+ * is only a caller and hosts nothing. If an earlier process with this member's name was a host, the asker thereby
+ * learns that its record of that host is obsolete.
  */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
@@ -32,8 +32,8 @@ export class Groups {
   readonly #port: ShardsPort;
   readonly #shared: SharedByHosts;
   /**
-   * The groups that were created only for an overview. They are kept because they remember hosts whose records the map
-   * has dropped.
+   * The groups that this member has not opened, and that overview() has created only to read their status. They are
+   * kept because they remember hosts that are no longer in the replicated map of hosts.
    */
   readonly #observed = new Map<string, Group>();
   #sync: Promise<unknown> | undefined;

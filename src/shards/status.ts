@@ -3,7 +3,7 @@ import { type Host, SINGLETON, STAGE, type View } from './hosts.ts';
 import type { StatusReply } from './messages.ts';
 import type { ShardHostStatus, ShardsStatus } from './types.ts';
 
-/** A loss is shown for this long, ms. */
+/** How long the status lists a loss of shard state, ms. */
 const LOSS_SHOWN_MS = 600_000;
 
 /**
@@ -16,7 +16,8 @@ export async function surveyStatus(context: Context, isRepeated = false): Promis
   if (context.hosts.view !== view && !isRepeated) return surveyStatus(context, true);
   const failing = new Set(view.all.filter((_, i) => replies[i]?.isFailing).map(({ name }) => name));
   const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i], failing));
-  // When no host is left, the stage of the last host tells whether the shards have failed or were shut down.
+  // Find the host that departed last. When no host is left, its `stage` tells whether the shards are unavailable (it
+  // was still serving: STAGE.host) or were shut down on purpose.
   const last = context.hosts.departures.findLast(({ host }) => host.stage !== STAGE.caller)?.host;
   const count = view.count ?? last?.count;
   const size = count === SINGLETON ? 1 : (count ?? 0);

@@ -39,7 +39,7 @@ export interface PacketSocket {
   /** Binds the socket. Rejects with ERR_BIND_FAILED. */
   open(): Promise<Address>;
   /**
-   * Sends a datagram, at the latest at flush(). `bytes` is copied. `sourceIp` selects the sender address
+   * Sends a datagram, possibly delayed until the next flush(). `bytes` is copied. `sourceIp` selects the sender address
    * (IPv4, only for batched sockets bound to 0.0.0.0).
    */
   send(to: Address, bytes: Uint8Array, sourceIp?: Uint8Array): void;
@@ -49,13 +49,15 @@ export interface PacketSocket {
   /** Sets whether the open socket keeps the process alive (by default it does). */
   ref(): void;
   unref(): void;
-  /** After it resolves, no handler is called. May be called twice. */
+  /** Closes the socket. No handler is called after the promise has resolved. Safe to call twice. */
   close(): Promise<void>;
 }
 
 /** Requested size of both socket buffers. It is halved until the system accepts it, as in memberlist. */
 export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
-/** Maximum number of unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
+/**
+ * The limit on the bytes that a socket queues while the system's send buffer is full. Further datagrams are dropped.
+ */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * Datagrams are delivered in groups of about this many bytes, one group per turn of the engine. A group is large enough

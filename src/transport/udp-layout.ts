@@ -11,15 +11,17 @@ import { PACKET } from '../kernels/layout.ts';
 export const DESCRIPTOR = PACKET;
 
 export const DESCRIPTOR_FLAG = {
-  /** The failure is about the receiver. */
+  /** Sending failed because the receiver is unreachable, and not because of our socket. */
   unreachable: 1,
-  /** localIp is known. */
+  /** The descriptor's `localIp` field holds the address to which the datagram was sent. */
   localKnown: 2,
-  /** The addon has handled the datagram on the fast path. */
+  /** The addon has processed the datagram itself (the fast path), so it is not passed to the engine. */
   taken: 4,
-  /** The engine has to act on a datagram that the addon has handled. */
+  /** The addon has applied the datagram to the member table, and the engine has to process the resulting changes. */
   updates: 8,
-  /** The addon has decrypted the datagram. Its content, `result` bytes long, follows it in its slot. */
+  /**
+   * The addon has decrypted the datagram. The plaintext follows the datagram in its slot, and is `result` bytes long.
+   */
   opened: 16,
 } as const;
 

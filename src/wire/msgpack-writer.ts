@@ -25,7 +25,7 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** End offset, or -(bytes needed in all) when the buffer is too small. */
+  /** Returns the end offset of the output. If the buffer was too small, returns the required size, negated. */
   finish(): number {
     return this.pos <= this.bytes.length ? this.pos : -this.pos;
   }
@@ -93,7 +93,7 @@ export class MsgpackWriter {
     return this.rawHeader(bytes.length).verbatim(bytes);
   }
 
-  /** raw() of bytes[start, start + length), without the need to make a view. */
+  /** Like raw(bytes.subarray(start, start + length)), but without allocating the subarray. */
   rawFrom(bytes: Uint8Array, start: number, length: number): this {
     this.rawHeader(length);
     if (this.#reserve(length)) for (let i = 0; i < length; i++) this.bytes[this.pos + i] = bytes[start + i] as number;

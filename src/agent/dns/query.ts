@@ -12,18 +12,18 @@ import {
 
 /** What a client asks, as far as its packet can be read. */
 export interface Query {
-  /** `web.service.hearsay`: in lower case, without the dot at the end. */
+  /** The queried name, in lower case and without the trailing dot, such as `web.service.hearsay`. */
   readonly name: string;
   readonly type: number;
   /**
-   * The offset at which the question ends in the packet. It is HEADER_BYTES when there is no question that the answer
-   * can repeat.
+   * The offset in the packet at which the question ends. The response copies the question up to there. It is
+   * HEADER_BYTES when no question could be read.
    */
   readonly end: number;
-  /** Longest answer that the client takes over UDP. */
+  /** The largest response that the client accepts over UDP, bytes. */
   readonly answerBytes: number;
   readonly hasEdns: boolean;
-  /** The flags of EDNS that the answer repeats: the DO bit (RFC 3225, section 3). */
+  /** The EDNS flags to copy into the response: only the DO bit (RFC 3225, section 3). */
   readonly ednsFlags: number;
   /** Why the question cannot be answered; RCODE.ok when it can. */
   readonly problem: number;

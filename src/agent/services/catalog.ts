@@ -5,7 +5,7 @@ import { ServiceHealth } from './service-health.ts';
 
 /** The datacenter of members without a zone. It is also Consul's default name. */
 export const DATACENTER = 'dc1';
-/** The registry is a view of this map. */
+/** The name of the replicated map in which the registry stores its instances. */
 const MAP = 'hearsay.services';
 
 /**
@@ -111,7 +111,7 @@ export class Catalog {
     await this.joined;
     await caughtUp(this.#cluster.map(MAP));
     for (const name of registry.allNames) this.#noteSpelling(registry, name);
-    // Defer the work to a microtask, because the registry calls its followers in the middle of a change.
+    // Defer the work to a microtask, because the registry calls this listener while it is still applying a change.
     registry.follow((name) => queueMicrotask(() => this.#noteSpelling(registry, name)));
     this.#registry = registry;
     this.#isOpen(registry);

@@ -7,12 +7,12 @@ import { readText, type Warn } from '../input/text.ts';
 import { HTTP_PORT } from '../system/places.ts';
 import type { Settings } from './table.ts';
 
-/** The number of consecutive HTTP ports that the agents of one machine try. */
+/** How many consecutive HTTP ports an agent tries by default, so that several agents can run on one machine. */
 const HTTP_PORTS = 16;
-/** Where programs look for Consul. */
+/** Consul's default HTTP port. With `consulCompat`, the agent listens there too. */
 const CONSUL_PORT = 8500;
 
-/** Where the HTTP server listens and whom it serves, by the settings. */
+/** Derives the HTTP server's listen addresses and access rules from the agent's settings. */
 export function httpOptions(settings: Settings, warn?: Warn): Omit<ListenOptions, 'routes'> {
   const { httpServer, httpCertificate, httpKey, httpName, behindProxy, allowRemoteWrite } = settings;
   if ((httpCertificate === undefined) !== (httpKey === undefined)) {
@@ -32,7 +32,7 @@ export function httpOptions(settings: Settings, warn?: Warn): Omit<ListenOptions
   return { addresses, alsoAt, server: httpServer, access, ...(certificate ? { certificate } : {}) };
 }
 
-/** The tokens of the file, one on each line. */
+/** Reads the access tokens from the file named by the setting `httpTokens`, which has one token per line. */
 export function readTokens({ httpTokens }: Settings, warn: Warn = () => undefined): readonly string[] {
   if (httpTokens === undefined) return [];
   try {

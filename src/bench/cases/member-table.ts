@@ -47,7 +47,7 @@ class TableSubject {
     this.#load();
   }
 
-  /** The first record is our own member. */
+  /** Bootstraps the table with the local member, which is the codec's first record. */
   start(): void {
     this.table.merge(0, this.codec, 0, 1, MERGE_FLAG.bootstrap);
   }
@@ -158,7 +158,7 @@ function emptyCase(members: number): BenchCase {
   };
 }
 
-/** Ten new records as in gossip: five members raise their incarnation, and five are suspected. */
+/** The case of a gossip packet with ten updates: five members raise their incarnation, and five are suspected. */
 function updateCase(members: number): BenchCase {
   return knownCase('merge a packet of 10 updates', members, 10, (subject) => {
     const { codec, table } = subject;

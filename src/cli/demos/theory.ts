@@ -21,7 +21,7 @@ export type Pace = Pick<
 
 /** With the fast profile, a membership update reaches all members in two hops. Each takes up to this long, ms. */
 const HOP_MS = 40;
-/** A probe on the ring fails after this many timeouts. */
+/** With the fast profile, a probe of a ring neighbour fails after this multiple of `ringTimeoutMs`. */
 const RING_TIMEOUTS = 2.5;
 
 /**
@@ -72,7 +72,7 @@ export class Theory {
     return (2 * (Math.log(Math.max(1, this.n - 1)) + EULER)) / this.beta;
   }
 
-  /** How often a member sends one update. */
+  /** How many times a member transmits each update. */
   get transmitLimit(): number {
     return transmitLimit(this.#pace.retransmitMult, this.n);
   }

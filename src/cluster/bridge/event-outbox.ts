@@ -15,7 +15,7 @@ const UNTAKEN_MAX = 2;
 export interface EventLimits {
   /** Maximum number of waiting 'message', 'conflict' and 'probe' events. A batch of broadcasts is one event. */
   readonly messages: number;
-  /** Bytes of the payloads of messages. */
+  /** Maximum total payload size of the waiting messages, bytes. */
   readonly messageBytes: number;
   /**
    * When more than this many events about members are waiting, the events of each member are merged (see MergedEvents).
@@ -71,7 +71,7 @@ export class EventOutbox implements ProgramQueue {
   /** The number of events that count against the limit `messages`, whether queued here or sent but not yet taken. */
   #droppable = 0;
   /**
-   * The payloads of events that have already been counted against the limits, and will be pushed later in this turn.
+   * The payloads for which reserve() has already claimed room under the limits. Their events follow later in this turn.
    */
   readonly #reserved = new Set<Uint8Array>();
   #memberEvents = 0;

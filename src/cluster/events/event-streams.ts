@@ -6,7 +6,7 @@ import { type ClusterEvent, type DiagnosticsChannels, dataBytes, eventChannel } 
 
 type Warn = (code: WarningCode, fields: object, message: string) => void;
 
-/** The readers of events(), and the diagnostics channel. */
+/** Passes events to the iterators returned by events(), and to the diagnostics channel. */
 export class EventStreams {
   readonly #buffers = new Set<EventBuffer<ClusterEvent>>();
 
@@ -46,7 +46,10 @@ export class EventStreams {
   }
 }
 
-/** Describes the loop that reads one of a cluster's iterators. `source` names the call that returned the iterator. */
+/**
+ * Creates the Consumer hooks of an event buffer, which warn when the program's loop over the buffer falls behind.
+ * `source` names the call that returned the iterator, for the warning.
+ */
 export function consumerOf(source: string, clock: Clock, warn: Warn): Consumer {
   return {
     soon: (run) => clock.soon(run),

@@ -4,8 +4,8 @@ import { booleanArgument, framedArgument, optionsArgument, targetArgument } from
 import type { MemberCalls } from './member-calls.ts';
 
 /**
- * Implements `cluster.send()`. A reliable message goes over the link if possible, and all other messages go to the
- * engine.
+ * Implements `cluster.send()`. A reliable message goes over the persistent stream to the receiver (`calls`) if
+ * possible. All other messages are passed to the engine (`toEngine`).
  */
 export function sendMessage(
   calls: MemberCalls,

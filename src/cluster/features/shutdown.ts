@@ -18,9 +18,12 @@ export type Closable = (() => unknown) | { close(done: (error?: Error) => void):
 
 /** Options of `cluster.shutdown()`. */
 export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
-  /** What the program closes after draining, in this order. */
+  /** The servers or functions to close after the node has drained. They are closed in the given order. */
   readonly close?: Closable | readonly Closable[] | undefined;
-  /** Time for all of `close`, ms; 0 = no limit. Default 10000. The node leaves in any case. */
+  /**
+   * The time limit for closing everything in `close`, ms; 0 = no limit. Default 10000. The node leaves the cluster even
+   * if the limit is exceeded.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -37,7 +40,7 @@ interface ShutdownPlan {
   readonly rejectOnLoss: boolean;
 }
 
-/** Throws ERR_ARGUMENT_INVALID. */
+/** Validates the options of shutdown() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
 export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
   const {
     close = [],
@@ -56,7 +59,7 @@ export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
   };
 }
 
-/** Throws ERR_ARGUMENT_INVALID. */
+/** Validates the options of leave() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
 export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Resolved<LeaveOptions> {
   const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
   return {
@@ -70,8 +73,8 @@ export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number):
 export async function shutDown(plan: ShutdownPlan, clock: Clock, port: ShutdownPort): Promise<void> {
   const errors: unknown[] = [];
   const note = (error: unknown): void => void errors.push(error);
-  // Drain only this program's instances, whose key is exactly `name:port`. This member announces the other instances on
-  // behalf of attached leaves. Those instances run in the leaves' processes, which keep running.
+  // Drain only this program's own service instances, which have the key `name:port`. The other instances belong to
+  // attached leaves: this member only announces them, and their processes keep running.
   const own = port.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
   await Promise.all([port.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
   await closeAll(clock, plan, note);

@@ -14,7 +14,8 @@ export class MemberSnapshot {
   }
 
   /**
-   * Converts `infos` to the result of members(options). With `all`, the same `infos` array gives the same result array.
+   * Converts `infos` to the result of members(options). The conversion is cached until a different `infos` array is
+   * passed. With `all`, the cached array itself is returned, and otherwise a copy.
    */
   of(infos: readonly MemberInfo[], options: { readonly all?: boolean | undefined }): readonly Member[] {
     const { all } = readOptions('members()', options, { all: BOOLEAN });

@@ -10,7 +10,7 @@ export interface Shade {
 }
 
 export interface Shaded {
-  /** Class of each member by id. */
+  /** For each member id, the member's colour class: an index into `shades`. */
   readonly classes: Uint8Array;
   readonly shades: readonly Shade[];
   /** The class of members whose value is unknown. They are drawn as dots. */

@@ -13,7 +13,7 @@ export interface Wave {
   readonly after: Float32Array;
   /** The arrival times in ascending order. */
   readonly times: readonly number[];
-  /** When the last one heard. */
+  /** When the last member got the update, in ms after the first member. At least 1. */
   readonly lastMs: number;
 }
 
@@ -24,7 +24,7 @@ export function waveOf({ arrivals }: Spread, members: number): Wave {
   return { after, times, lastMs: Math.max(1, times.at(-1) ?? 1) };
 }
 
-/** The class of each member at a moment of the wave. */
+/** The colour class (see NOT_YET) of each member, `moment` ms after the first member got the update. */
 export function classesAt({ after, lastMs }: Wave, moment: number): Uint8Array {
   return Uint8Array.from(after, (ms) => {
     if (ms < 0) return NOT_ASKED;

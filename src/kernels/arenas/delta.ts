@@ -3,11 +3,11 @@ import type { Arena } from '../contract.ts';
 import { align8, DELTA, DELTA_COLUMNS, DELTA_ENTRY, DELTA_ROW_BYTES_MAX, HEADER, KERNEL_ID } from '../layout.ts';
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
-/** The capacities of a Delta kernel. */
+/** The capacities of a Delta kernel, which encodes rows of a member table as compact blocks. */
 export interface DeltaArenaOptions {
   /** Maximum number of rows per encode(). */
   readonly capacity: number;
-  /** Longest block. Default 32 KiB. */
+  /** Maximum size of one encoded block, bytes. Default 32 KiB. */
   readonly blockBytes?: number;
   /**
    * Size of a block's dictionary, which lets later rows refer to earlier strings. Must be a power of two. Default 1024.
@@ -91,8 +91,8 @@ export function deltaSections(arena: Arena): DeltaSections {
 }
 
 /**
- * Makes an arena for more rows per call. It keeps the other sizes but copies no data, because a delta has no content
- * between calls.
+ * Makes a new arena that can hold more rows per call; the other sizes stay the same. No data is copied, because the
+ * Delta kernel keeps no state between calls.
  */
 export function grownDeltaArena(old: Arena, options: { readonly capacity: number }): Arena {
   const { capacity, blockBytes, dictionaryCapacity } = deltaSections(old);

@@ -1,7 +1,8 @@
 import { START_BIT, START_BYTES } from '../../wire/constants.ts';
 import { PROFILE } from '../contract.ts';
 
-/** Reads the parts of a profile (PROFILE) that have no fixed offset. The profile lies at [at, at + length) of `u8`. */
+// A profile is a member's packed address, versions and metadata (layout: PROFILE). These functions read its parts that
+// have no fixed offset. The profile lies at [at, at + length) of `u8`.
 
 /** True when the profile ends with a field for the process start time, even if that time is unknown. */
 export function hasStartField(u8: Uint8Array, at: number): boolean {
@@ -23,7 +24,7 @@ export function startOf(u8: Uint8Array, at: number, length: number): number {
   return hasStartField(u8, at) ? readStart(u8, at + length - START_BYTES) : 0;
 }
 
-/** Reads the START_BYTES bytes at `at`. */
+/** Reads a process's start time, ms since 1970: a big-endian integer of START_BYTES bytes. */
 export function readStart(u8: Uint8Array, at: number): number {
   let ms = 0;
   for (let i = 0; i < START_BYTES; i++) ms = 256 * ms + (u8[at + i] as number);

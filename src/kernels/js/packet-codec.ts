@@ -12,9 +12,9 @@ import { RecordDecoder } from './record-decoder.ts';
 /**
  * The TypeScript twin of native/kernels/packet_codec.hpp, and its specification.
  *
- * Between calls, unused records and unused scratch are zero. index() and indexState() first zero what the
- * last call has used. A rejected datagram zeroes what it has used itself, so that the next ones find clean
- * memory.
+ * Unused records and unused scratch memory are always zero between calls. To keep them so, index() and indexState()
+ * begin by zeroing what the previous call used. When a datagram is rejected, the memory that it used is zeroed at once,
+ * so that the next datagram finds it clean.
  */
 export class JsPacketCodec extends WithSections<PacketCodecSections> implements PacketCodec {
   readonly backend = 'js';
@@ -110,7 +110,7 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     return length < out.length ? length : -1;
   }
 
-  /** Zeroes what the last call has used. */
+  /** Resets the codec for a new call, and zeroes the records and scratch memory that the previous call used. */
   private begin(): void {
     const { u8, u32 } = this;
     const { recordsOffset, recordCapacity, scratchOffset, scratchBytes } = this;
@@ -140,7 +140,7 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     decoder.scratchTop = firstScratch;
   }
 
-  /** Reads one datagram: its outermost wrapping, then its messages. */
+  /** Reads one datagram: verifies its CRC, if it has one, and then decodes its messages. */
   private open(offset: number, length: number): number {
     const { inboxOffset, inboxBytes } = this;
     if (length === 0) return REJECT.empty;

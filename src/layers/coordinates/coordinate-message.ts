@@ -4,7 +4,7 @@ import { MsgpackReader, MsgpackWriter } from '../../wire/msgpack.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { type Coordinate, DIMENSIONS, ERROR_MAX, ROUND_TRIP_MAX } from './vivaldi.ts';
 
-/** First byte of a coordinate on an ack, in both forms. */
+/** The first byte of an encoded coordinate, in both hearsay's format and Serf's. */
 const VERSION = 1;
 const NUMBERS = DIMENSIONS + 3;
 export const COORDINATE_BYTES = 1 + 4 * NUMBERS;

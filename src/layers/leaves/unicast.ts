@@ -13,21 +13,21 @@ export interface Unicast {
   readonly to: string;
   readonly from: string;
   /**
-   * The message's id. It is the same on each route that is tried, so the receiver drops duplicates. 0: the sender has
-   * no ids.
+   * The message's id, by which the receiver drops duplicates. It stays the same when the message is retried on another
+   * route. 0 means that the sender does not support ids.
    */
   readonly id: number;
   readonly data: Uint8Array;
 }
 
-/** Gets a value of DELIVERY. */
+/** A callback that receives the outcome of a delivery: a DELIVERY code. */
 type Done = (delivery: number) => void;
 
-/** In both callbacks, undefined means that no reply has come. */
+/** The requests that UnicastRouter sends to other members. `done` gets undefined when no reply has come. */
 export interface UnicastPort {
   /** Asks a member to deliver a message. */
   forward(to: MemberRef, fields: readonly Uint8Array[], done: (reply: Uint8Array | undefined) => void): void;
-  /** Finds the core members of a leaf. */
+  /** Looks up the names of the core members (full cluster members) to which the leaf `name` is attached. */
   find(name: string, done: (cores: readonly string[] | undefined) => void): void;
 }
 
@@ -58,8 +58,8 @@ export class UnicastRouter {
     else if (member) this.#tryEach(port.has(member) ? [member] : [], unicast, DELIVERY.absent, done);
     else
       this.#host.find(unicast.to, (cores) => {
-        // `cores` is undefined when the directory lookup has timed out. The message itself has not been sent then, so
-        // the result is `absent` rather than `unknown`.
+        // `cores` is undefined when the lookup of the leaf has timed out. The message has not been sent in that case,
+        // so report DELIVERY.absent, and not DELIVERY.unknown ("may have arrived").
         this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], unicast, DELIVERY.absent, done);
       });
   }
@@ -109,7 +109,7 @@ export class UnicastRouter {
   }
 }
 
-/** What send() rejects with; undefined when the message has arrived. */
+/** Converts a DELIVERY code to the error with which send() rejects; undefined when the message has arrived. */
 export function deliveryError(to: string, delivery: number): HearsayError | undefined {
   if (delivery === DELIVERY.arrived) return undefined;
   const name = JSON.stringify(to);

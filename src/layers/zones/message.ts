@@ -26,13 +26,13 @@ export const HEARD_MAX = 64;
 
 /** A relay's report on its link to another zone. */
 export interface ZoneLinkReport {
-  /** The link epoch, as in ZoneState. From it, members that have just joined learn which zones are lost. */
+  /** The counter of reachability changes (see ZoneState). It tells new members which zones are unreachable. */
   readonly linkEpoch: number;
   /** The last round trip, ms; undefined before the first one. */
   readonly roundTripMs: number | undefined;
   /** 0 while both zones have the same list of members. Otherwise the time since the lists were last equal, ms. */
   readonly lagMs: number;
-  /** Bytes since the start of the relay. */
+  /** Total bytes sent to and received from the other zone since the relay started. */
   readonly sent: number;
   readonly received: number;
   /** Recent bytes per second. */
@@ -82,7 +82,7 @@ export interface LinkReports {
   readonly reports: ReadonlyMap<number, ZoneLinkReport>;
 }
 
-/** A member's request to a relay of its zone for LinkReports. */
+/** A member sends this to a relay of its own zone to request LinkReports. */
 export interface LinkReportsRequest {
   readonly kind: typeof ZONE_MESSAGE.ask;
 }

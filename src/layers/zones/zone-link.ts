@@ -6,9 +6,8 @@ const SILENT_MS = 3000;
 /** If the member lists of two zones differ for less than this time, we assume that an update is still in flight, ms. */
 const DIFFERENCE_MS = 1000;
 /**
- * The step between the waits of a zone's relays after exchangeSoon(), ms. When the member lists differ, a relay then
- * waits `rank * HURRIED_MS` before it exchanges them, where its rank is 0, 1 or 2. The normal wait, which is based on
- * DIFFERENCE_MS, is longer.
+ * After exchangeSoon(), a relay waits only `rank * HURRIED_MS` ms before it exchanges a differing member list with the
+ * other zone. `rank` is its position among its zone's relays: 0, 1 or 2. The normal wait (DIFFERENCE_MS) is longer.
  */
 const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */
@@ -18,8 +17,8 @@ const EXCHANGE_SOON_MS = 5000;
  */
 const EXCHANGE_MS = 10_000;
 /**
- * The largest accepted jump of the link epoch. Without a limit, a forged epoch could be so high that no later epoch
- * could supersede it.
+ * The largest accepted increase of `linkEpoch`, the counter of reachability changes. Without a limit, a forged value
+ * could be so high that no later one could supersede it.
  */
 const LEAP_MAX = 16;
 
@@ -32,9 +31,7 @@ type Bytes = ReturnType<ZoneView['bytes']>;
 export class ZoneLink {
   /** The last round trip, ms; undefined before the first one. */
   roundTripMs: number | undefined;
-  /**
-   * `heardMs`: when we last heard from the zone. `#confirmedMs`: when another relay last said that it hears from it.
-   */
+  /** When we last heard from the zone ourselves. `#confirmedMs` is when another relay last reported hearing from it. */
   heardMs: number;
   #confirmedMs: number;
   /**
@@ -43,7 +40,10 @@ export class ZoneLink {
   linkEpoch = 0;
   /** Since when the zone has been unreachable. */
   lostMs = 0;
-  /** Since when our member list has differed from the zone's, and the member with which we compared it. */
+  /**
+   * The time since which our member list has differed from the zone's; undefined while they are equal. `#partner` is
+   * the member of that zone whose list differed.
+   */
   #differsMs: number | undefined;
   #partner: MemberRef | undefined;
   /** When our member list last equalled that of the zone. */
@@ -51,7 +51,7 @@ export class ZoneLink {
   /** The byte counters of the last few seconds, the latest last. */
   readonly #measured: (Bytes & { readonly atMs: number })[] = [];
   #exchangedMs = Number.NEGATIVE_INFINITY;
-  /** Until this time, member lists that differ are exchanged at once, without the usual wait. */
+  /** Until this time, differing member lists are exchanged after a shorter wait (HURRIED_MS). See exchangeSoon(). */
   #hurriedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number) {
@@ -79,14 +79,14 @@ export class ZoneLink {
     this.#confirmedMs = nowMs;
   }
 
-  /** Compares our list of members with that of a member of the zone. */
+  /** Records whether our member list equals that of `member`, who belongs to the other zone. */
   onCompared(nowMs: number, isEqual: boolean, member: MemberRef): void {
     this.#differsMs = isEqual ? undefined : (this.#differsMs ?? nowMs);
     this.#partner = isEqual ? undefined : member;
     if (isEqual) this.#equalMs = nowMs;
   }
 
-  /** Call this once a second with all bytes so far. */
+  /** Samples the link's cumulative byte counters, from which report() computes rates. Call this once a second. */
   measure(atMs: number, { sent, received }: Bytes): void {
     this.#measured.push({ atMs, sent, received });
     if (this.#measured.length > RATE_S + 1) this.#measured.shift();
@@ -111,8 +111,8 @@ export class ZoneLink {
   }
 
   /**
-   * Returns the member with which to exchange lists now, if any. `rank` is our rank among the relays. A relay of higher
-   * rank waits longer, so usually an earlier relay has already removed the difference.
+   * Returns the member with which to exchange member lists now, if any. `rank` is our position among our zone's relays.
+   * Each rank waits longer than the one before, so usually only the first relay has to do the exchange.
    */
   dueExchange(nowMs: number, rank: number): MemberRef | undefined {
     if (this.#differsMs === undefined) return undefined;

@@ -15,7 +15,7 @@ export interface Payload {
 
 export type Announcement = Pick<Payload, 'id' | 'hops' | 'ageMs'>;
 
-/** What neighbours say to spread broadcasts. */
+/** The messages that neighbours exchange to spread broadcasts. */
 export type TreeMessage =
   | ({ readonly kind: 'payload' } & Payload)
   /** We have these messages. */
@@ -30,7 +30,7 @@ export type TreeMessage =
 
 export interface TreePort {
   send(to: MemberRef, message: TreeMessage): void;
-  /** A new broadcast of another member. */
+  /** Called with each new broadcast from another member. */
   deliver(nowMs: number, payload: Payload): void;
   /** Counts a message that breaks the rules. */
   refuse(): void;
@@ -52,7 +52,7 @@ export const TREE_SETTINGS: TreeSettings = { announceMs: 20, shorterBy: 3 };
 export const MESSAGE_AGE_MS_MAX = 30_000;
 const ID_AGE_MS_MAX = 2 * MESSAGE_AGE_MS_MAX;
 export const IDS_MAX = 20_000;
-/** The maximum total size of the payloads that we keep for others, bytes. */
+/** The maximum total size of the payloads that we cache in case a neighbour requests them, bytes. */
 export const KEPT_BYTES_MAX = 4 * 1048576;
 /** The maximum number of announced messages that we track as missing. */
 export const MISSING_MAX = 1024;
@@ -67,16 +67,16 @@ interface Link {
   readonly member: MemberRef;
   /** True when this neighbour gets payloads. The others get only announcements. */
   isEager: boolean;
-  /** The rate limits for the neighbour's payload requests, and for ours. */
+  /** Rate limits on payload requests: `grafts` for those from this neighbour, `asked` for those that we send to it. */
   readonly grafts: Budget;
   readonly asked: Budget;
 }
 
-/** A message whose payload we keep for others. */
+/** A broadcast that we cache in case a neighbour requests it. */
 interface Kept extends Payload {
   /** When its origin sent it, on our clock. */
   readonly sentMs: number;
-  /** Names of the members that have it or know of it. */
+  /** Names of the neighbours that already have this broadcast or know of it, and so need no announcement. */
   readonly announced: string[];
 }
 
@@ -85,7 +85,7 @@ interface Missing {
   dueMs: number;
   /** The members that have announced the message. The next one to ask comes first. */
   announcers: { readonly name: string; readonly hops: number }[];
-  /** Names of the members that we have asked for it. */
+  /** Names of the members from which we have requested the message, one entry per request. */
   readonly asked: string[];
 }
 
@@ -107,11 +107,11 @@ export class Plumtree {
   /** Messages to announce. */
   #recent: Kept[] = [];
   #announceAtMs = Number.POSITIVE_INFINITY;
-  /** A lower bound on the time at which the first timer of a missing message is due. */
+  /** No request for a message in #missing is due before this time. */
   #missingAtMs = Number.POSITIVE_INFINITY;
   /** True when we have lost a neighbour that was linked to us in the tree. */
   #hasGap = false;
-  /** Messages from before this time are ignored. */
+  /** When we got our first neighbour. Announcements of broadcasts that were sent earlier are ignored. */
   #startedMs: number | undefined;
 
   constructor(port: TreePort, settings: TreeSettings = TREE_SETTINGS) {
@@ -131,8 +131,8 @@ export class Plumtree {
   /** Adds a new neighbour. It may have missed the messages that we have, so we announce them. */
   up(nowMs: number, member: MemberRef): void {
     this.#startedMs ??= nowMs;
-    // All links start eager, until the first broadcast prunes them to a tree. So a lazy link shows that the tree
-    // exists. From then on a new link starts lazy, and joins the tree only to replace a lost one.
+    // All links start eager (carrying payloads), and the first broadcast prunes them to a tree. So if any link is lazy,
+    // the tree exists. A new link then starts lazy, and joins the tree only to replace a lost tree link (#hasGap).
     const hasTree = [...this.#links.values()].some(({ isEager }) => !isEager);
     const [grafts, asked] = [new Budget(GRAFTS_PER_SECOND), new Budget(GRAFTS_PER_SECOND)];
     const link = { member, isEager: !hasTree, grafts, asked };
@@ -181,12 +181,12 @@ export class Plumtree {
     if (link) {
       link.isEager = true;
       if (missing) {
-        // Sample the lateness only for payloads that we did not request. A requested one does not show when it would
-        // have arrived by itself.
+        // Measure how long after its announcement the payload arrived. Skip a payload that we requested from this
+        // sender, because its timing does not show when it would have arrived unrequested.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
-        // Shorten the tree only if we have not requested the message from an announcer. Shortening prunes this link and
-        // uses an announcer's link instead. If we had requested the message, the announcer's copy would still arrive,
-        // as a duplicate. A duplicate makes us prune the link on which it came, so we would lose both links.
+        // #shorten() prunes this link and uses an announcer's link instead. Skip that if we have already requested the
+        // message from an announcer. The requested copy would arrive as a duplicate and make us prune the announcer's
+        // link too, so we would lose both links.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);
       }
     }
@@ -270,7 +270,7 @@ export class Plumtree {
     }
   }
 
-  /** Returns false when there is nobody left to ask. */
+  /** Requests a missing message from its next announcer. Returns false when no announcer is left to ask. */
   #askFor(nowMs: number, id: string, missing: Missing): boolean {
     missing.announcers = missing.announcers.filter(({ name }) => this.#links.has(name));
     const [next, ...others] = missing.announcers;

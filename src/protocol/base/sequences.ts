@@ -5,7 +5,7 @@ export const HEARTBEAT = 0;
 
 /** Waits for the answer to a ping. */
 export interface Waiting {
-  /** An ack came. `ext` has its capability flags, 0 = none. `payload` is a view of its payload. */
+  /** Called for an ack. `ext` is its sender's capability flags, 0 = none. `payload` is a view, not a copy. */
   onAck(nowMs: number, ext: number, payload: Uint8Array): void;
   /** An indirect prober reports that it got no answer either. `evidence` consists of EVIDENCE bits. */
   onNack(nowMs: number, evidence: number): void;
@@ -24,7 +24,7 @@ export class Sequences {
    */
   #latest: Waiting | undefined;
   #latestNo = 0;
-  /** All others. */
+  /** All entries other than #latest, by sequence number. */
   #others: Map<number, Waiting> | undefined;
   #last: number;
 
@@ -32,7 +32,7 @@ export class Sequences {
     this.#last = prng.next() | 0;
   }
 
-  /** Returns an unused number. From now on `waiting` gets its answers. */
+  /** Returns an unused sequence number for a ping, and registers `waiting` to receive the answers to that ping. */
   allocate(waiting: Waiting): number {
     // Skip 0, which is reserved for heartbeats (pings that get no answer).
     do this.#last = (this.#last + 1) | 0;

@@ -17,7 +17,10 @@ export interface ProbeParts extends PingPort {
   readonly suspicions: Suspicions;
 }
 
-/** Records what the ack of a probe tells us. An indirect ack carries no capability flags. */
+/**
+ * Updates what we know about a member that has acked a probe. `ext` is the ack's capability flags, and is 0 for an
+ * indirect ack.
+ */
 export function noteAck(nowMs: number, { port, slot, startMs, isSameProcess }: Ping<ProbeParts>, ext: number): void {
   const { context, membership } = port;
   context.reachability.onPacketAck();

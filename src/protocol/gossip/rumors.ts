@@ -79,8 +79,8 @@ export class Rumors {
   }
 
   /**
-   * Queues a user message of memberlist; the caller has checked that it fits. `token` is reported when it was
-   * sent often enough.
+   * Queues `payload` as a plain memberlist user message, without a rumor id. The caller has checked that it fits into a
+   * packet. The queue reports `token` once it has finished retransmitting the message.
    */
   broadcastPlain(payload: Uint8Array, token: number): void {
     const at = this.#queue.open();
@@ -118,8 +118,8 @@ export class Rumors {
   }
 
   /**
-   * Marks as seen a broadcast, or the broadcasts of a batch, that arrived by a route other than gossip. Returns for
-   * each id whether it is new. An id is a string with one character per byte.
+   * Marks broadcasts as seen that arrived by a route other than gossip. `ids` has one id per broadcast, as a latin1
+   * string. Returns, for each id, whether it is new.
    */
   accept(ids: readonly string[], origin: string): boolean[] {
     const { stats } = this.#context;
@@ -128,7 +128,7 @@ export class Rumors {
     const areNew = ids.map((id) => this.#seen.add(id + originKey));
     stats.rumorsReceived += ids.length;
     for (const isNew of areNew) if (!isNew) stats.rumorsDuplicate++;
-    // A batch spreads as one update, so its first new id represents the whole batch.
+    // Record only the first new id in `updateMemory`, because a batch of broadcasts spreads as a single update.
     const first = ids[areNew.indexOf(true)];
     if (first !== undefined)
       this.#remember(

@@ -9,7 +9,7 @@ import { digestOf, digestsSince } from '../table/member-digest.ts';
 import { Summary } from '../table/summary.ts';
 import { positionAt, type RingOrder, ringOrder } from './ring-order.ts';
 
-/** What the layers of an engine can read of all members. */
+/** Creates each layer's LayerView, its read access to the members, and holds the data that these views share. */
 export class LayerViews {
   readonly #context: Context;
   readonly #order: Summary<RingOrder>;
@@ -21,7 +21,7 @@ export class LayerViews {
     this.#order = new Summary(context.members, () => ringOrder(context.members));
   }
 
-  /** A member answered a probe. */
+  /** Records the round-trip time of an answered probe, in microseconds. */
   noteRoundTrip(us: number): void {
     this.#trips.add(us / 1000);
     this.#hasTrips = true;

@@ -8,7 +8,7 @@ const SLOTS = 2 ** 20;
 /** This many high bits of a position identify the member's zone. */
 const ZONE_BITS = 9;
 
-/** Slots of all living members, sorted by their positions, and these positions. */
+/** The living members in ring order, as two parallel arrays: their slots in the table, and their ring positions. */
 export interface RingOrder {
   readonly slots: Uint32Array;
   readonly positions: Uint32Array;

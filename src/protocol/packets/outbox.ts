@@ -21,12 +21,12 @@ export const SEND = {
   again: 8,
 } as const;
 
-/** Bytes that a compound needs: for its head, and for each message in it (protocol §2). */
+/** The overhead of a compound message, bytes: for its header, and for each message in it (protocol §2). */
 export const COMPOUND_HEADER_BYTES = 2;
 export const PART_BYTES = 2;
 /**
- * When the broadcast queue builds a packet in its section `out`, it needs udpBufferBytes plus this many bytes. The
- * extra bytes are for alignment and for the lead message, the message on which the updates are piggybacked.
+ * The space that the broadcast queue needs per packet in addition to udpBufferBytes. It is for alignment, and for the
+ * message on which the updates are piggybacked.
  */
 const PACKET_SLACK_BYTES = 16;
 const EMPTY = new Uint8Array(0);
@@ -51,11 +51,11 @@ export class Outbox {
   #buffer: OutboxBuffer | undefined;
   /** Number of messages in the buffer. */
   #size = 0;
-  /** Number of messages that were returned or filled so far. */
+  /** The index of the next message to process. Earlier ones were returned by poll() or passed to #fillBatch(). */
   #next = 0;
   /**
-   * The last filled batch: messages [#batchFirst, #batchFirst + #batchCount). #batchNext is the next one to
-   * return.
+   * The messages that #fillBatch() last piggybacked updates on: [#batchFirst, #batchFirst + #batchCount). #batchNext is
+   * the index, within that batch, of the next packet for poll() to return.
    */
   #batchFirst = 0;
   #batchCount = 0;
@@ -65,7 +65,7 @@ export class Outbox {
     this.#context = context;
     this.#seal = seal;
     this.#updates = updates;
-    // Round up, so that a small share does not become 0, which would block the broadcasts of programs.
+    // The share of each packet for the program's broadcasts, in 256ths. Round up, because 0 would block them.
     this.#userShare = Math.ceil(context.config.userShareRatio * 256);
     const { queue } = context.kernels;
     const packetBytes = context.config.udpBufferBytes + PACKET_SLACK_BYTES;
@@ -75,7 +75,7 @@ export class Outbox {
     this.#batchMax = Math.min(queue.requestCapacity, Math.floor(Math.min(queue.outBytes, queue.inBytes) / packetBytes));
   }
 
-  /** Memory for messages. reserve() may replace it. */
+  /** The buffer into which callers encode messages, at `top`. reserve() may replace it with a larger one. */
   get bytes(): Uint8Array {
     return this.#messages.bytes;
   }
@@ -100,7 +100,7 @@ export class Outbox {
     return this.#seal.seal(message, false);
   }
 
-  /** Bytes for messages in a gossip packet, without the head of the compound. */
+  /** The bytes available for updates in a gossip packet, after the compound header and the packet's overhead. */
   get updateCapacity(): number {
     return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;
   }
@@ -148,7 +148,8 @@ export class Outbox {
       const flags = buffer.flags[this.#next] as number;
       if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(buffer, this.#next++, flags));
       this.#updates.flush();
-      // Usually there are no updates, and then the queue need not be asked.
+      // Usually no updates are queued. Then skip #fillBatch(): drop an empty gossip packet, and send others as they
+      // are.
       if (!this.#updates.isEmpty) this.#fillBatch(buffer);
       else if (buffer.lengths[this.#next] === 0) this.#next++;
       else return this.#count(this.#sendAlone(buffer, this.#next++, flags));
@@ -161,7 +162,7 @@ export class Outbox {
   }
 
   #push(to: Address, start: number, length: number, flags: number): void {
-    // This message fills a packet alone and leaves no space for updates (an ack with a very large payload).
+    // Do not piggyback updates on a message that fills a packet by itself, such as an ack with a very large payload.
     const isTooLong = length > this.#context.config.udpBufferBytes;
     const buffer = this.#messages;
     const at = this.#size++;
@@ -176,7 +177,10 @@ export class Outbox {
     return { to: buffer.addresses[index] as Address, bytes: buffer.sealed };
   }
 
-  /** Lets the queue add updates to all waiting messages, up to the next message that is sent without updates. */
+  /**
+   * Has the broadcast queue piggyback updates on the next waiting messages, at most #batchMax of them. Stops at the
+   * first message without SEND.piggyback.
+   */
   #fillBatch(buffer: OutboxBuffer): void {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;

@@ -13,8 +13,8 @@ import { ArrivalWindow, phiNormal } from './phi.ts';
  */
 export const PHI_WATCHED = 9;
 /**
- * phi starts to grow after a silence of this many additional periods (Akka's acceptable pause is 3 s with
- * heartbeats of 1 s).
+ * The grace time, in probe periods: phi starts to grow only when a heartbeat is this much overdue. (Akka's "acceptable
+ * pause" is 3 s, with heartbeats every second.)
  */
 const PAUSE_PERIODS = 3;
 /** The standard deviation of intervals is at least this share of a period (Akka: 100 ms of 1 s). */
@@ -28,7 +28,7 @@ class Watch implements Waiting {
   readonly window: ArrivalWindow;
   /** Sequence number of this period's ping. */
   seqNo = 0;
-  /** The last tick in which the member was on the ring. */
+  /** The last tick in which the member was among our ring successors. tick() drops the watch when it no longer is. */
   seenTick = 0;
 
   constructor(monitor: PhiMonitor, slot: number, generation: number, window: ArrivalWindow) {
@@ -96,7 +96,8 @@ export class PhiMonitor {
         this.#watches.set(slot, watch);
       }
       watch.seenTick = this.#tick;
-      // After a pause of this process, acks are waiting unread (Cassandra's local pause).
+      // If this process was paused, the member's acks may still be unread. So do not count the pause as the member's
+      // silence (like Cassandra's local pause check).
       if (lateMs > config.probeIntervalMs) watch.window.excuse(lateMs);
       if (this.#phi(nowMs, watch) >= config.phiThreshold) this.#convict(nowMs, watch);
       else this.#ping(watch);

@@ -6,7 +6,8 @@ import type { Call } from '../upstream.ts';
  */
 const STREAK_MAX = 5;
 /**
- * Maximum number of remembered streaks. A bound is needed because an instance that disappears never ends its streak.
+ * Maximum number of instances whose consecutive failures are counted. A bound is needed because an instance that
+ * disappears never has the successful call that would remove its entry.
  */
 const STREAKS_MAX = 4096;
 
@@ -15,7 +16,7 @@ export class Outliers {
   /** The length of each instance's streak of failures, by instance id, the least recent first. */
   readonly #streaks = new BoundedMap<string, number>(STREAKS_MAX);
 
-  /** Ends a call that went well. Returns the length of the streak that this has ended. */
+  /** Ends a successful call, and resets the instance's count of consecutive failures. Returns the previous count. */
   succeeded(call: Call<unknown>): number {
     call.ok();
     return this.#take(call);

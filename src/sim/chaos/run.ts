@@ -20,8 +20,8 @@ const ROLL_CALL_MS = 5000;
 /** If a process has waited this long for a CPU, ms, declaring it dead does not count as an error. */
 const STARVED_MS = 200;
 /**
- * Maximum number of roll calls of one checkpoint. A roll call that CPU starvation has disturbed is repeated, but the
- * last one counts in any case.
+ * Maximum number of attempts at a roll call (see ROLL_CALL_MS) per checkpoint. A roll call is repeated if CPU
+ * starvation has disturbed it. The result of the last attempt counts even if it was disturbed.
  */
 const ROLL_CALLS_MAX = 4;
 /**
@@ -120,7 +120,9 @@ export class ChaosRun {
     await testbed.setNetwork({});
   }
 
-  /** A member rotates the key. When that has settled, all processes report their keys. */
+  /**
+   * Has the member `name` rotate the encryption key, waits for that call to end, and has all processes list their keys.
+   */
   async rotate(name: string, key: string, isHealthy: boolean): Promise<void> {
     const testbed = this.#testbed;
     const operation = this.#workload.rotate(this.#process(name).processId, key, isHealthy);
@@ -155,7 +157,9 @@ export class ChaosRun {
     if (problem) throw new Error(others.length > 0 ? `${problem} (and ${others.length} more)` : problem);
   }
 
-  /** Returns false when the members have not agreed in time. */
+  /**
+   * Waits for the members to agree, and records their views in the history. Returns false if they do not agree in time.
+   */
   async #checkpoint(mergeMs: number): Promise<boolean> {
     const testbed = this.#testbed;
     const healedMs = testbed.nowMs;
@@ -203,7 +207,7 @@ export class ChaosRun {
     return { type: 'rollCall', calls, processIds, atMs: testbed.nowMs };
   }
 
-  /** Polls the views until they have no problem, or until `limitMs` is over. */
+  /** Polls all members' views until `problemOf` finds no problem or `limitMs` has passed. Returns the last views. */
   async #viewsWithout(problemOf: (views: readonly View[]) => unknown, limitMs: number): Promise<View[]> {
     const testbed = this.#testbed;
     const endMs = testbed.nowMs + limitMs;

@@ -27,7 +27,10 @@ export function splitOff(...side: string[]): (from: string, to: string) => boole
   return (from, to) => side.includes(from) !== side.includes(to);
 }
 
-/** Hosts and a network for a chaos run: simulated ones, or network namespaces. Members go by name. */
+/**
+ * The hosts and the network of a chaos run, either simulated or made of network namespaces. The methods identify
+ * members by name.
+ */
 export interface Testbed {
   readonly nowMs: number;
   wait(ms: number): Promise<void>;

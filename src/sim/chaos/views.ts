@@ -18,7 +18,7 @@ export function membershipProblem(views: readonly View[]): string | undefined {
   return wrong && `oldest: ${wrong.processId} says ${wrong.oldest}, but ${oldest} has run for the longest time`;
 }
 
-/** Says what keeps these views from being those of a settled cluster; undefined when nothing does. */
+/** Describes the first sign in `views` that the cluster has not converged; undefined when it has converged. */
 export function agreementProblem(views: readonly View[]): string | undefined {
   const membership = membershipProblem(views);
   if (membership) return membership;

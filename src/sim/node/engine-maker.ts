@@ -14,11 +14,11 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial capacity of the name store. It is large so that the store rarely has to grow, because growing can make a run
- * depend on the backend.
+ * Initial capacity of the store of member names (Interner). It is large so that the store rarely has to grow.
  *
- * Growing interrupts a merge of member updates. Each backend has its own store, so a run with mixed backends would be
- * interrupted at different moments than a run with one backend.
+ * Growing interrupts a merge of member updates. Each backend has its own store, so with mixed backends the
+ * interruptions would come at other moments than with one backend. A simulation's result could then depend on the
+ * backend.
  */
 const NAMES_MIN = 1024;
 
@@ -34,8 +34,8 @@ interface Made {
 }
 
 /**
- * Creates the engines of nodes. By default, engines with the same backend share everything except the state
- * of a single node.
+ * Creates the engines of simulated nodes. By default, engines with the same backend share the kernels that hold no
+ * per-node state (SharedKernels).
  */
 export class EngineMaker {
   readonly #backends: readonly Backend[];
@@ -43,7 +43,7 @@ export class EngineMaker {
   readonly #isSharing: boolean;
   readonly #profile: ProfileName;
   readonly #tuning: Partial<EngineConfig>;
-  /** In addition to hearsay's own layers. */
+  /** The layers from the simulation's options. They run in addition to hearsay's built-in layers. */
   readonly #layers: readonly LayerSetup[];
   readonly #random: Prng;
   /** Virtual time. */
@@ -62,7 +62,7 @@ export class EngineMaker {
     this.#tuning = defined(tuning);
   }
 
-  /** There will be at least this many nodes. */
+  /** Announces that there will be at least `count` nodes, so that new member tables are created large enough. */
   expect(count: number): void {
     this.#expected = Math.max(this.#expected, count);
   }

@@ -2,7 +2,10 @@ import type { EngineConfig, ProfileName } from '../../protocol/base/config.ts';
 import { Prng } from '../../util/prng.ts';
 import { LATENCY, type NetworkOptions } from '../network/network.ts';
 
-/** A fault that lasts for a while. Times are protocol periods from the start of the safety phase. */
+/**
+ * A fault that lasts for a while. Times are in protocol periods, counted from the start of the safety phase: the part
+ * of a trial in which faults are injected.
+ */
 export interface Fault {
   /** What goes wrong. */
   readonly kind: FaultKind;
@@ -34,7 +37,10 @@ export const FAULT_KINDS = [
   'accuse',
   'lies',
 ] as const;
-/** `liar` is a member that makes false claims about all others. It is drawn separately. @useDeclaredType */
+/**
+ * `liar` is a member that makes false claims about all others. It is not in FAULT_KINDS, because a trial decides
+ * separately whether it has one. @useDeclaredType
+ */
 export type FaultKind = (typeof FAULT_KINDS)[number] | 'liar';
 
 /** All parameters of a trial, drawn from its seed. */
@@ -64,9 +70,9 @@ const FAULTS_MAX = 8;
 const FAST_ONE_IN = 3;
 /** One in this many trials has a malicious member. */
 const LIAR_ONE_IN = 2;
-/** Length of the safety phase in periods. */
+/** Length of the safety phase, the part of a trial in which faults are injected, in protocol periods. */
 export const SAFETY_PERIODS = 30;
-/** Measured round trips between three data centres, halved, ms. */
+/** One-way latencies, ms: half of the round trips that were measured between three data centres. */
 const MEASURED_MS = [0.2, 0.3, 0.3, 0.4, 0.5, 0.7, 1.2, 6, 6.5, 7, 12, 14, 35];
 
 /** Draws a trial. The same seed gives the same trial on every machine. */
@@ -85,7 +91,7 @@ export function drawTrial(seed: number): TrialParameters {
     reordering: chance(0.5) ? 0 : upTo(0.2),
     brokenStreams: chance(0.5) ? 0 : upTo(0.3),
     mtuBytes: chance(0.8) ? 65_507 : 1500,
-    // 10 Mbit/s and 1 Mbit/s.
+    // Bytes per ms: unlimited (0), 10 Mbit/s or 1 Mbit/s.
     bandwidth: pick([0, 0, 1250, 125]),
   };
   const tuning: Partial<EngineConfig> = {
@@ -141,7 +147,7 @@ export function drawTrial(seed: number): TrialParameters {
   };
 }
 
-/** The parameters as lines for people. */
+/** Formats a trial's parameters as human-readable lines. */
 export function describeTrial({
   seed,
   nodes,

@@ -11,8 +11,8 @@ const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
 
 /**
- * A record decoded from a message, with its hashes as signed words. A copy made with `{ ...entry }` is a plain object
- * and not a HashedEntry, so its hashes are not trusted.
+ * A record decoded from a message, together with its precomputed hashes (int32). StateHash reuses these hashes only for
+ * an instance of this class, so a copy made with `{ ...entry }` is hashed again.
  */
 export class HashedEntry implements StateEntry {
   declare readonly key: Uint8Array;
@@ -28,7 +28,7 @@ export class HashedEntry implements StateEntry {
   /** The hasher that calculated the hashes; undefined when they are not calculated. */
   declare readonly hashedBy: MessageHash | undefined;
 
-  /** `at` is the index of its MAP_RECORD in `fields`. */
+  /** Reads the record from `message`. Its decoded fields (layout: MAP_RECORD) start at index `at` of `fields`. */
   constructor(message: Uint8Array, fields: Int32Array, at: number, writer: string, hashedBy: MessageHash | undefined) {
     const keyAt = fields[at + MAP_RECORD.keyAt] as number;
     const valueAt = fields[at + MAP_RECORD.valueAt] as number;
@@ -57,7 +57,7 @@ export class HashedEntry implements StateEntry {
  * Results are left in fields, so that hashing allocates nothing.
  */
 export class StateHash implements MessageHash {
-  /** Position of the key: the upper half of its hash. */
+  /** The position of the last hashed record key in the hash space: the upper 32 bits of the key's hash. */
   position = 0;
   /** Fingerprint of the last hashed record or version. */
   low = 0;
@@ -152,8 +152,8 @@ export class StateHash implements MessageHash {
 }
 
 /**
- * Short fingerprint of a range for the wire, u32. It mixes sum, count and the salt of the exchange (last step of
- * murmur3).
+ * Condenses a range of records into a u32 fingerprint to send to the peer. It mixes the records' `count`, the sum of
+ * their fingerprints (`low`, `high`) and the exchange's `salt`, as the last step of murmur3 does.
  */
 export function shortSum(count: number, low: number, high: number, salt: number): number {
   if (count === 0) return 0;
@@ -162,7 +162,10 @@ export function shortSum(count: number, low: number, high: number, salt: number)
   return mixed === 0 ? 1 : mixed;
 }
 
-/** Short name of a record within a range for the wire, u32. It mixes the fingerprint and the salt of the exchange. */
+/**
+ * Condenses a record's fingerprint (`low`, `high`) and the exchange's `salt` into a u32, which identifies the record
+ * within its range in messages to the peer.
+ */
 export function shortId(low: number, high: number, salt: number): number {
   let mixed = low ^ salt;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);

@@ -29,8 +29,9 @@ const FLAGS_ALL = 31;
 const HEAD_BYTES = 32;
 const COVER_BYTES = 20;
 /**
- * Maximum number of runs (WriterVersion.ahead in port.ts) that a digest lists for one writer. The peer resends all of
- * that writer's records after the last listed run.
+ * Maximum number of runs that a digest lists for one writer. A run is a range of sequence numbers that we have seen
+ * beyond a gap (WriterVersion.ahead in port.ts). The peer resends all of the writer's records after the last listed
+ * run.
  */
 const RUNS_MAX = 256;
 
@@ -85,19 +86,25 @@ export class ScuttlebuttConversation implements Conversation {
   readonly #exchangeState: ExchangeState;
   /** Records that the peer lacks, as far as we know, and that we have not sent yet. */
   readonly #pending = new Map<string, Pending>();
-  /** The writers of #pending, those with the most records first; undefined when more were added. */
+  /** Cached send order of the writers in #pending: the most records first. Reset when a writer is added. */
   #order: readonly string[] | undefined;
-  /** The memory for the messages. */
+  /** The buffer in which each message body is built. */
   readonly #body = new MessageWriter();
-  /** What the peer will cover after all pending records have been sent. */
+  /** The sequence ranges that the peer may mark as seen. They are sent after all pending records. */
   #covers: Cover[] = [];
-  /** The stamp of the newest entry in the store's list of recent changes, when we worked out what the peer lacks. */
+  /**
+   * The value of `store.recent.stamp` when we worked out what the peer lacks. Changes with a later stamp are not in
+   * #pending, so #fillRecent() sends them.
+   */
   #since: number | undefined;
-  /** The entries in the store's list of recent changes that the peer has caused, as stamp intervals (after, up to]. */
+  /**
+   * The stamps in `store.recent` of the changes that came from the peer, and so need not be sent back. Each pair of
+   * numbers is an interval (start, end].
+   */
   readonly #theirs: number[] = [];
   /** True while the peer has not yet reported everything that it lacks. */
   #isAsking = false;
-  /** The writers of which the peer covers more than we do. */
+  /** The writers for which the peer has seen writes that we have not. Our next digest requests those writes. */
   readonly #wanted = new Set<string>();
 
   constructor(store: ReconcileStore, options: ScuttlebuttOptions) {
@@ -124,8 +131,8 @@ export class ScuttlebuttConversation implements Conversation {
       digest.push(version);
     }
     const isComplete = digest.length === all.length;
-    // The acceptor reports no coverage in answer to an incomplete digest. Repeating this exchange would not change
-    // that, so a full comparison is needed.
+    // If the digest is incomplete, the peer sends records but does not tell us which sequence ranges to mark as seen.
+    // Repeating this exchange would not change that, so a full comparison is needed.
     if (!isComplete) this.needsFull = true;
     return this.#encode(isComplete ? FLAG.whole : 0, digest);
   }
@@ -168,15 +175,15 @@ export class ScuttlebuttConversation implements Conversation {
       if (mine) unnamed--;
       const missing = uncovered(mine, theirs);
       this.#owe(theirs.writer, missing, mine?.gc ?? 0);
-      // Only an opening is answered with a digest.
+      // Request the writes that we lack, but only in reply to the opening message (step 0).
       if (step === 0 && uncovered(theirs, mine).length > 0) this.#wanted.add(theirs.writer);
       // One side has collected tombstones that the other has never seen. The other side may still hold the deleted
       // records, and only a full comparison can find those.
       if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
-      // The digest is incomplete, so the peer may also lack records of writers that it did not mention. Such a record
-      // may have replaced a write of a mentioned writer, so it is not safe to report any coverage.
+      // The peer's digest is incomplete, so we do not send the records of the writers that it omits. One of those
+      // records may have replaced a write of a listed writer. So it is not safe to let the peer mark any range as seen.
       if (step === 0) {
         this.#covers = [];
         this.needsFull = true;
@@ -255,7 +262,8 @@ export class ScuttlebuttConversation implements Conversation {
     body.varint(digest.length);
     for (const version of digest) writer.version(version, RUNS_MAX);
     const isLast = step === 1 && entries === 0 && covers.length === 0 && digest.length === 0 && !isMore;
-    // Send no further message after one with a digest, because the digest must be answered first.
+    // Stream (send the next message without waiting for an answer) only if this message has no digest, because a digest
+    // must be answered first.
     const isStream = this.#exchangeState.stream(isMore && digest.length === 0 && entries > 0);
     const going = (isStream ? FLAG.stream : isMore ? FLAG.more : 0) | (this.#wanted.size > 0 ? FLAG.digest : 0);
     const out = beginMessage(this.#id, flags | going | (isLast ? FLAG.last : 0), body.length + HEAD_BYTES);
@@ -333,7 +341,10 @@ function fits(entry: StateEntry, body: MessageWriter, capacity: number, entries:
   return entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= capacity);
 }
 
-/** True when a number is in one of the pairs (after, up to]. */
+/**
+ * True when `value` lies in one of the intervals in `pairs`. Each two consecutive numbers form an interval (start,
+ * end].
+ */
 function isWithin(pairs: readonly number[], value: number): boolean {
   for (let i = 0; i < pairs.length; i += 2) {
     if (value > (pairs[i] as number) && value <= (pairs[i + 1] as number)) return true;

@@ -13,7 +13,7 @@ export interface HandoverRequest {
   readonly idleMs: number;
   /** True when the cluster has another live member. Such a member might be about to announce the map. */
   hasCompany(): boolean;
-  /** `isTaken` is true when another member has all records of this replica. */
+  /** Called when the handover has ended. `isTaken` is true when another member has all records of this replica. */
   done(isTaken: boolean): void;
 }
 
@@ -40,7 +40,10 @@ export class Handover {
     this.#progressMs = nowMs;
   }
 
-  /** `sent` counts the records that exchanges have sent. Returns true when the handover has ended. */
+  /**
+   * Checks the progress, and starts further exchanges if needed. `sent` is the total number of records sent so far; an
+   * increase counts as progress. Returns true when the handover has ended.
+   */
   advance(nowMs: number, sent: number): boolean {
     if (sent !== this.#sent) this.#progressMs = nowMs;
     this.#sent = sent;
@@ -50,7 +53,8 @@ export class Handover {
     const missing = (nearest.length >= MEMBERS ? nearest : names).filter((peer) => !complete.has(peer));
     const isTaken = complete.size > 0;
     const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.hasCompany()));
-    // Wait the full idle time only while nobody has taken the map, and there is a member that could take it.
+    // Allow the full `idleMs` without progress only while no peer has a complete replica and some peer could still get
+    // one. Otherwise give up after STALLED_MS at the latest.
     const idleMs = Math.min(this.#request.idleMs, isTaken || missing.length === 0 ? STALLED_MS : HANDOVER_MS_MAX);
     const endMs = Math.min(this.#progressMs + idleMs, this.#beganMs + HANDOVER_MS_MAX);
     if (isOver || nowMs >= endMs) {

@@ -4,12 +4,15 @@ import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
 /**
- * How long a refusal ("I do not have this map") counts for a member that cannot announce its maps, ms. Afterwards the
- * member is again presumed to have the map.
+ * How long we believe a member's answer "I do not have this map", ms. This applies to members that do not announce
+ * their maps. Afterwards such a member is again presumed to have the map.
  */
 const REFUSAL_MS = 60_000;
 
-/** When a member opened the map. Infinity: it does not have the map. undefined: it has not announced its maps. */
+/**
+ * Returns when `peer` opened the map, according to its announcement. Returns Infinity if the peer does not have the
+ * map, and undefined if it has not announced its maps.
+ */
 export type Announced = (peer: Peer) => number | undefined;
 
 /**
@@ -30,15 +33,21 @@ export class ReplicaPeers {
   /** Members that have sent a message about the map, although their last announcement does not list it. */
   readonly #shown = new Set<string>();
   /**
-   * Members that have not announced their maps, and have answered that they lack this one. Each maps to the time at
-   * which that refusal expires, the earliest first.
+   * Members that have not announced their maps, but have answered that they lack this map. The value is the time until
+   * which we believe that answer. The earliest time comes first.
    */
   readonly #refusedUntil = new Map<string, number>();
-  /** The near peers that need gossip, because the ring does not repair the records that they miss (Peer.isRepaired). */
+  /**
+   * The peers in `near` that need repeated gossip. They do not share our heartbeat ring, whose checksums would reveal a
+   * missed record (see Peer.isRepaired).
+   */
   readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 
-  /** `peers` are those of the node. `isLocal`: only the members of one zone share the map. */
+  /**
+   * `peers` is the node's table of all peers, with or without this map. `isLocal` is true when the map is limited to
+   * our zone.
+   */
   constructor(peers: ReadonlyMap<string, Peer>, isLocal: boolean, announced: Announced) {
     this.#peers = peers;
     this.#isLocal = isLocal;
@@ -62,12 +71,12 @@ export class ReplicaPeers {
     return this.near.size > 0 ? this.near.names : this.names;
   }
 
-  /** True when no near member depends on gossip. */
+  /** True when every peer in `near` notices and repairs missed records through heartbeats (see Peer.isRepaired). */
   get areRepaired(): boolean {
     return this.#unrepaired.size === 0;
   }
 
-  /** The near member that follows this one on the ring. */
+  /** The peer in `near` that comes next after `name` on the hash ring. */
   after(name: string): string | undefined {
     const position = ringPosition(bytesOf(name));
     let next: string | undefined;
@@ -118,9 +127,7 @@ export class ReplicaPeers {
     return this.#setOf(this.#peers.get(name))?.has(name) === true;
   }
 
-  /**
-   * True when the map is limited to our zone and the member is in another one, so that it does not exist for this map.
-   */
+  /** True when this map ignores the member, because the map is limited to our zone and the member is in another. */
   isUnknown(name: string): boolean {
     return this.#isLocal && this.isRemote(name);
   }
@@ -167,7 +174,7 @@ export class ReplicaPeers {
     return !this.#hasMap(peer) && this.#remove(name, peer);
   }
 
-  /** Forgets old refusals. */
+  /** Expires old "I do not have this map" answers, so that their senders are again presumed to have the map. */
   retry(nowMs: number): void {
     for (const [name, untilMs] of this.#refusedUntil) {
       if (untilMs > nowMs) return;

@@ -6,8 +6,8 @@ import type { RecordTable } from '../store/record-table.ts';
 /** Maximum number of new records that wait to be sent. Further records are left to anti-entropy. */
 const HOT_MAX = 2048;
 /**
- * A record that takes more than this share of a packet is only announced, by its name. Members that do not have it
- * request it, and get it over a stream.
+ * A record that takes more than this share of a packet is not gossiped in full: only its id (RecordName) is. Members
+ * that lack the record request it, and get it over a stream.
  */
 const LARGE_SHARE = 0.6;
 /** Approximate bytes of a record's name (writer, sequence, key), which is sent in place of a large record. */
@@ -22,7 +22,7 @@ interface Hot {
   spare: number;
 }
 
-/** The name of a record. */
+/** Identifies a record by the write that created it. */
 export interface RecordName {
   readonly writer: string;
   readonly sequence: number;
@@ -123,7 +123,7 @@ export function isSentByName(entry: StateEntry, capacity: number): boolean {
   return entryBytesMax(entry) + entry.writer.length > capacity * LARGE_SHARE;
 }
 
-/** Scratch buffers that all drafts of a thread share. They are valid only during one call. */
+/** Scratch buffers in which Draft builds its packet. All instances share them, so only one may be in use at a time. */
 const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
 
 /** One packet of rumors. */
@@ -132,7 +132,7 @@ class Draft {
   readonly #writer = new EntryWriter(draftBody);
   readonly #names: RecordName[] = [];
   #entries = 0;
-  /** The bytes in the packet besides the entries: the counts and the names. */
+  /** The bytes in the packet besides the full records: the count fields, and the ids of large records (#names). */
   #otherBytes = 8;
 
   constructor(capacity: number) {
@@ -186,8 +186,8 @@ export function readNames(input: MessageReader): RecordName[] {
 }
 
 /**
- * Reads a packet of rumors. `entries` are the records that our table does not hold yet. For the records that it does
- * hold, `copies` lists their slots.
+ * Parses a packet of rumors. In the result, `entries` are the records that `table` does not hold yet, and `copies` are
+ * the slots of the records that it already holds.
  */
 export function readRumors(
   bytes: Uint8Array,

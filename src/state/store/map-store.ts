@@ -139,8 +139,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Writes a value of the program. Throws ERR_MAP_LIMIT and then changes nothing. In a set or register, `replaced`
-   * lists the keys of the records that the new value supersedes; those records are deleted.
+   * Writes a value for the program. Throws ERR_MAP_LIMIT, before any change, if the value exceeds a limit. In a set or
+   * register, `replaced` lists the keys of the records that the new value supersedes; those records are deleted.
    */
   write(key: Uint8Array, payload: Uint8Array, expiresMs = 0, replaced: readonly Uint8Array[] = []): void {
     checkValue(this.#options.limits, payload.length);
@@ -214,7 +214,7 @@ export class MapStore implements ReconcileStore {
     return value && (value.expiresMs === 0 || value.expiresMs > this.wallMs) ? value : undefined;
   }
 
-  /** Slots of a group, with tombstones. Do not write while iterating. */
+  /** The slots of a key group (see RecordKey), tombstones included. Do not write to the store while iterating. */
   group(space: Space, group: Uint8Array): ReadonlySet<number> {
     return this.#sets.group(space, group);
   }
@@ -224,7 +224,7 @@ export class MapStore implements ReconcileStore {
     return this.#sets.versions(space, group, element);
   }
 
-  /** The groups of a space that have records. */
+  /** The key groups (see RecordKey) in `space` that have records, such as the names of all sets. */
   groupsOf(space: Space): Uint8Array[] {
     return [...this.#sets.groupIds()].flatMap((id) => (id.charCodeAt(0) === space ? [unlatin1(id.slice(3))] : []));
   }
@@ -300,7 +300,7 @@ export class MapStore implements ReconcileStore {
     return 'stale';
   }
 
-  /** True when only this node may write this record: one that it owns, or its part of a counter. */
+  /** True when only this node may write the record: a key that it owns, its horizon, or its part of a counter. */
   #isOursAlone(key: RecordKey): boolean {
     const { space } = key;
     if (space === SPACE.own) return key.groupText === this.node;
@@ -335,8 +335,8 @@ export class MapStore implements ReconcileStore {
     }
     const limitMs = this.#limitMs(wallMs);
     if (!isAhead(entry, limitMs)) return true;
-    // Report a clock problem only for a stamp that is ahead. A value that expired too early is not the fault of its
-    // writer's clock.
+    // isAhead() is also true for a tombstone whose expiry time is in the future. Report the writer's clock as wrong
+    // only if the stamp itself is ahead, because an early expiry is not the writer's fault.
     if (timeMs > limitMs) clockRefused?.(nodeOf(writer), timeMs - wallMs);
     return false;
   }
@@ -361,7 +361,8 @@ export class MapStore implements ReconcileStore {
     this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
     if (isLocal) this.#writers.note(entry.writer, entry.sequence);
     const isTimed = expiryOf(entry.value) > 0;
-    // A horizon (tombstone-collector.ts) leaves no tombstone, so it counts as a value until sweep() drops it.
+    // `isEnd`: the record counts as a tombstone. An expired horizon (a bookkeeping record of TombstoneCollector) must
+    // not become a tombstone, so it counts as a value until sweep() drops it.
     const isEnd = isTimed && key.space !== SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
     this.#index(put, key, entry, isEnd);
     if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
@@ -435,7 +436,8 @@ export class MapStore implements ReconcileStore {
     const isEnd = hasEnded(entry, wallMs);
     if (isEnd !== this.#isValue(slot)) return;
     if (isEnd) this.stats.expired++;
-    // A horizon leaves no tombstone. Otherwise collecting tombstones would create new ones for ever.
+    // Drop an expired horizon (a bookkeeping record of TombstoneCollector) without leaving a tombstone. Otherwise
+    // collecting tombstones would create new ones for ever.
     if (key.space === SPACE.horizon) {
       this.#drop(slot);
       return;
@@ -463,7 +465,7 @@ export class MapStore implements ReconcileStore {
       this.#drop(slot);
       this.#reportChange(parsed, 'expire', -1, previous, writer, false);
     }
-    // No record of this owner is left, so forget its writers and their coverage. If the owner comes back, we then
+    // No record of this owner is left, so forget which of its writes we have seen. If the owner comes back, we then
     // accept all its records as new.
     for (const writer of this.#ownerWriters()) if (nodeOf(writer) === node) this.table.log.forget(writer);
   }
@@ -474,8 +476,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * The highest generation among the writer names under which `node` has owned records; 0 if there is none. A
-   * generation is the time at which that process opened the map, by its own clock.
+   * The highest generation among the writer names (`node#generation!`) of the records that `node` owns or has owned; 0
+   * if there is none. A generation is the time at which a process opened the map, by its own clock.
    */
   generationOfOwner(node: string): number {
     const writers = this.#ownerWriters().filter((writer) => nodeOf(writer) === node);

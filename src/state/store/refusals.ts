@@ -31,7 +31,10 @@ export class Refusals {
     for (const writer of this.#bySequence.keys()) if (isGone(writer)) this.#bySequence.delete(writer);
   }
 
-  /** Accepts the coverage that another member reports, up to the first refused record. */
+  /**
+   * Marks the writer's sequence numbers (from, to] as seen in `log`, as another member has told us to. If we have
+   * refused one of that writer's records, the range ends just before that record.
+   */
   cover(log: WriterLog, nowMs: number, { writer, from, to }: Cover): void {
     const refusal = this.#bySequence.get(writer);
     if (refusal && nowMs - refusal.atMs > REFUSAL_MS) this.#bySequence.delete(writer);

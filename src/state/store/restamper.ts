@@ -24,19 +24,20 @@ export class Restamper {
   readonly #store: OwnRecords;
   readonly #writers: OwnWriters;
   /**
-   * For each of our writer names, the last sequence that it had used when our time came into doubt. undefined while the
-   * time is not in doubt.
+   * Set while our time is unconfirmed: at the start, and after the machine's clock has jumped. For each of our writer
+   * names, it holds the last sequence number used before that point. Later writes may have wrong stamps.
    */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
   /**
-   * A jump of our time that repair() has yet to handle. `byMs` is its size. `trusted` is set if a clock vote has shown
-   * that our time was behind, and is then the value of `#trusted` at that moment. Our writes with later sequences have
-   * stamps that are too early, and repair() moves them forward by `byMs`.
+   * A jump of our time by `byMs`, which repair() has yet to handle.
+   *
+   * If a vote of the other members has shown that our time was behind, `trusted` is the value of `#trusted` at that
+   * moment. Our writes with higher sequence numbers were stamped too early, and repair() moves them forward by `byMs`.
    */
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /**
-   * True when a restored snapshot had records from the future. A clock vote has to show whether their timestamps or our
-   * time are wrong.
+   * True when a restored snapshot had records stamped in the future. Either those stamps or our time is wrong, so their
+   * repair waits until the members have voted on the time (cluster-clock.ts).
    */
   #hasRestoredAhead = false;
   /**
@@ -68,7 +69,10 @@ export class Restamper {
     this.#pending = { byMs: byMs + (this.#pending?.byMs ?? 0), trusted };
   }
 
-  /** Call this when a clock vote is over. */
+  /**
+   * Call this when the members' vote on the time (cluster-clock.ts) is over. `isConfirmed` is true when at least one
+   * member has answered, so that our time can be trusted again.
+   */
   settle(isConfirmed: boolean): void {
     if (isConfirmed) this.#trusted = undefined;
     if (this.#hasRestoredAhead) this.#pending ??= { byMs: 0, trusted: undefined };
@@ -108,11 +112,11 @@ export class Restamper {
   }
 
   /**
-   * Returns true when the stored record `held` must stay, although the incoming `entry` has a later stamp. That is so
-   * when `entry` was in fact written first, and the time went back before `held` was written.
+   * Returns true when the stored record `held` must be kept, although the incoming `entry` has a later stamp. This
+   * happens when `entry` was written first, and a clock jumped back before `held` was written.
    *
-   * `held` then needs a new stamp. If it is ours, we rewrite it at once. Otherwise we defer `entry`, and give the
-   * writer of `held` WRITER_FIRST_MS to do so.
+   * `held` then needs a new stamp. If it is ours, we restamp it at once. Otherwise we defer `entry`, and give the
+   * writer of `held` WRITER_FIRST_MS to restamp it.
    */
   defend(nowMs: number, slot: number, held: StateEntry, entry: StateEntry): boolean {
     if (!this.#precedes(entry, held)) return false;
@@ -139,8 +143,8 @@ export class Restamper {
     if (compareStamps(seen, held) <= 0 || compareStamps(seen, entry) < 0) return false;
     if (entry.writer === held.writer) return entry.sequence < held.sequence;
     if (this.#store.table.log.isCovered(entry.writer, entry.sequence)) return true;
-    // Ignore a stamp that lies in the future: it came from a clock that was ahead, and says nothing about the writes
-    // that were made since.
+    // Ignore `seen`, the latest stamp that the writer of `held` had seen, if it lies in the future. It then came from a
+    // clock that was ahead, and says nothing about the order of later writes.
     return seen.timeMs <= this.#store.wallMs && compareStamps(latestSeen(entry), entry) === 0;
   }
 

@@ -13,9 +13,8 @@ import { MAGIC, newerVersionProblem } from './snapshot-version.ts';
 import type { Dormant } from './store-types.ts';
 
 /**
- * A map in a file (docs/internals/wire.md §12). After the magic bytes come frames. Each has its length and
- * the hash of the whole file up to its end, and the last one has the kind `end`. So a file that was cut off
- * or damaged is recognized.
+ * The file format of a map's snapshot (docs/internals/wire.md §12): a magic line, followed by frames. Each frame ends
+ * with a hash of the file so far, and the last frame has the kind `end`. So a damaged or truncated file is detected.
  *
  *   "hearsay map 1\n"
  *   { kind u8 | length u32 LE | body | hash u64 LE } ...
@@ -28,7 +27,7 @@ const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, purged: 6 
 const HEAD_BYTES = 5;
 const HASH_BYTES = 8;
 const FRAME_BYTES = 65_536;
-/** Maximum number of records in one frame, because readers accept no more. */
+/** Maximum number of records in one frame. A reader rejects a frame with more. */
 const ENTRIES_MAX = 512;
 const VERSIONS_MAX = 256;
 const DORMANT_MAX = 1024;
@@ -74,12 +73,12 @@ export function* snapshotChunks(
     count = 0;
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
-  // Write the deletion history last, because a tombstone may be collected while the snapshot is being written. That
-  // tombstone can then be missing from both the records and the dormant tombstones in the file. Its deletion still
-  // appears in a history that is written after them.
+  // Write the deletion history (`purged`) last. A tombstone may be garbage-collected while the snapshot is being
+  // written, and can then be missing from both the records and the dormant tombstones in the file. A history that is
+  // written afterwards still contains that deletion.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
-  // Early readers of this format do not know this frame, so it is omitted when it is empty.
+  // Omit the `purged` frame when it is empty, because older releases do not know this kind of frame.
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }

@@ -4,7 +4,7 @@ import type { Stamp } from './clock.ts';
 import type { MapLimits, MapSize } from './limits.ts';
 import type { RecordKey } from './record.ts';
 
-/** A change. Values are copies. */
+/** A change of one key, as passed to StoreOptions.changed. `payload` and `previous` are copies. */
 export interface StoreChange {
   /** The record's key. It is valid only during the call that reports the change. */
   readonly key: RecordKey;
@@ -18,7 +18,7 @@ export interface StoreChange {
   readonly isLocal: boolean;
 }
 
-/** A conflict: the writer of the winning value had not seen the losing one. Bytes are copies. */
+/** Two concurrent writes of one key: the winner's writer had not seen the loser. The byte arrays are copies. */
 export interface StoreConflict {
   readonly key: Uint8Array;
   readonly winner: { readonly payload: Uint8Array | undefined; readonly node: string };
@@ -27,7 +27,9 @@ export interface StoreConflict {
   readonly isOurs: boolean;
 }
 
-/** A dormant tombstone: one that all live members have seen and collected, but of which this node keeps a copy. */
+/**
+ * A copy of a tombstone that some nodes keep after its garbage collection, in case an old value of the key reappears.
+ */
 export interface Dormant extends Stamp {
   /** The tombstone's writer, which breaks the tie when a value has the same stamp. */
   readonly writer: string;
@@ -38,7 +40,7 @@ export interface StoreOptions {
   readonly node: string;
   /** The generation of this process. It is larger than in all previous processes of this node. */
   readonly generation: number;
-  /** The machine's clock, ms since 1970. It may be wrong, and it may jump. */
+  /** The cluster's time as this node knows it, ms since 1970. It may be wrong, and it may jump. */
   readonly wallMs: () => number;
   readonly hashKey: Uint32Array;
   /** The kernel that decodes and hashes records. Default: the TypeScript twin. */
@@ -49,8 +51,8 @@ export interface StoreOptions {
   /** Maximum number of dormant tombstones. */
   readonly dormantMax: number;
   /**
-   * How long a member may be away, ms. The parts of counters are not folded before they reach this age. Default: never
-   * folded.
+   * How long a member may be offline, ms. A counter's per-process records are merged into one sum (see CounterFolds)
+   * only after they reach this age. Default: never merged.
    */
   readonly retentionMs?: number;
   /**
@@ -60,16 +62,16 @@ export interface StoreOptions {
   readonly changed?: (change: StoreChange) => void;
   /** Called when a write or deletion of the program is complete. */
   readonly written?: () => void;
-  /** Called when a value of another member was refused because of this limit. */
+  /** Called when a value from another member was refused. `limit` names the limit that it would have exceeded. */
   readonly full?: (limit: keyof MapSize | 'valueBytes') => void;
   /** Returns true when somebody listens for changes. While it is false, the store copies no data for change reports. */
   readonly isWatched?: () => boolean;
   readonly conflicted?: (conflict: StoreConflict) => void;
   /** Called when a record was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (node: string, aheadMs: number) => void;
-  /** Called when a record was accepted that may be new for others. */
+  /** Called for each stored record, local or received, because other members may not have it yet. */
   readonly fresh?: (slot: number, isLocal: boolean) => void;
-  /** Like `fresh`, with the record itself, for checkers. */
+  /** Called at the same moments as `fresh`, but gets the record itself instead of its slot. */
   readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
 }
 
@@ -79,7 +81,7 @@ export interface StoreStats {
   written: number;
   /** Records from others that changed this replica. */
   applied: number;
-  /** Records from others of which this replica had the same or a newer version. */
+  /** Received records that changed nothing, because this replica already had the same or a newer version. */
   stale: number;
   /** Refused records: over a limit, from a clock too far ahead, or not allowed for their writer. */
   refused: number;

@@ -18,7 +18,7 @@ export type LedgerEntry =
 
 /** What all hosts of a run have in common. */
 export interface ShardSetup {
-  /** Absent options have their defaults. */
+  /** The options of the shards. Those that are omitted have their default values. */
   readonly options: { readonly count?: number; readonly quorum?: number; readonly takeoverMs?: number };
   readonly hasMerge: boolean;
   /** Each callback takes a random time up to this, ms. */
