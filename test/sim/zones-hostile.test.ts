@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import {
   encodeLinkReports,
+  encodeZoneState,
   parseZoneMessage,
   ZONE_MESSAGE,
   type ZoneLinkReport,
@@ -128,6 +129,23 @@ test('nonsense from a member of another zone is counted and changes nothing', ()
     sim.act('paris-0', (it, nowMs) => it.handlePacket(nowMs, address, Buffer.from(`\xcc\x06${body}`, 'latin1')));
   expect(engine.stats.layerMessagesRefused).toBe(before + bodies.length);
   expect(declaredDead(sim)).toEqual(new Set());
+});
+
+test('a forged link epoch cannot keep a zone unreachable, also for a member that joins later', () => {
+  const { sim, lines, zoneEvents } = zonedCluster({ sizes: [4, 4] });
+  sim.run(3000);
+  const forged = Buffer.concat([Buffer.of(0xcc, 6), encodeZoneState({ linkEpoch: 0xffff_ffff, zone: 'rome' })]);
+  const { address } = sim.node('paris-3');
+  sim.act('paris-0', (it, nowMs) => it.handlePacket(nowMs, address, forged));
+  sim.run(5000);
+  sim.addNode('paris-4', { zone: 'paris' });
+  sim.joinAll();
+  lines.cut.add('rome');
+  sim.run(8000);
+  lines.cut.clear();
+  sim.run(8000);
+  expect(zoneEvents.get('paris-0')).toEqual(['lost rome', 'back rome', 'lost rome', 'back rome']);
+  expect(zoneEvents.get('paris-4')).toEqual(['lost rome', 'back rome']);
 });
 
 test('only messages of the right length tell of lines, and no number in them is impossible', () => {

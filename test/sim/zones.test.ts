@@ -67,6 +67,27 @@ test('a member that starts while a zone is cut off learns that it is lost', () =
   expect(zoneEvents.get('paris-9')).toEqual(['lost rome', 'back rome']);
 });
 
+test('an outage costs no more messages when many outages came before the members joined', () => {
+  const messagesAfter = (outages: number): number => {
+    const { sim, lines, zoneEvents } = zonedCluster({ sizes: [3, 3], lineMs: LINE_MS, history: 0 });
+    const outage = (): void => {
+      lines.cut.add('rome');
+      sim.run(8000);
+      lines.cut.clear();
+      sim.run(8000);
+    };
+    const received = (): number => sim.up.reduce((sum, { engine }) => sum + engine.stats.layerMessagesReceived, 0);
+    for (let i = 0; i < outages; i++) outage();
+    for (let i = 3; i < 12; i++) sim.addNode(`paris-${i}`, { zone: 'paris' });
+    sim.joinAll();
+    const before = received();
+    outage();
+    expect(zoneEvents.get('paris-11')).toEqual(['lost rome', 'back rome']);
+    return received() - before;
+  };
+  expect(messagesAfter(40)).toBeLessThan(1.5 * messagesAfter(0));
+});
+
 test('after an hour the members of a lost zone are declared dead, and they come back with the line', () => {
   const { sim, lines, zoneEvents } = zonedCluster({ sizes: [3, 3], lineMs: LINE_MS });
   sim.run(5000);

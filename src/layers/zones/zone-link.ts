@@ -21,6 +21,12 @@ const EXCHANGE_MS = 10_000;
  * could be so high that no later one could supersede it.
  */
 const LEAP_MAX = 16;
+/**
+ * An epoch up to this value is accepted in one step, whatever LEAP_MAX says. A new member starts at epoch 0, and would
+ * otherwise catch up in many steps and gossip each of them. With an outage every five minutes, a link takes five years
+ * to get here.
+ */
+const PLAUSIBLE_EPOCH_MAX = 2 ** 20;
 
 /** Byte rates are averaged over this many seconds. */
 const RATE_S = 10;
@@ -132,8 +138,9 @@ export class ZoneLink {
   /** Applies a link epoch received from a member of our zone. Returns false when it is not new. */
   acceptEpoch(nowMs: number, linkEpoch: number): boolean {
     if (linkEpoch <= this.linkEpoch) return false;
-    const isLeap = linkEpoch - this.linkEpoch > LEAP_MAX;
-    this.setEpoch(nowMs, isLeap ? this.linkEpoch + 2 - ((linkEpoch - this.linkEpoch) % 2) : linkEpoch);
+    const limit = Math.max(this.linkEpoch, PLAUSIBLE_EPOCH_MAX) + LEAP_MAX;
+    // An epoch that is cut to the limit keeps its parity, which says whether the zone is reachable.
+    this.setEpoch(nowMs, linkEpoch <= limit ? linkEpoch : limit - ((linkEpoch - limit) % 2));
     return true;
   }
 
