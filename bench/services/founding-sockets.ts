@@ -18,6 +18,8 @@ const SETTLE_MS = 5000;
 /** No member starts while an event loop is busier than this, and how often that is checked, ms. */
 const UTILIZATION_MAX = 0.9;
 const REPORT_MS = 200;
+/** If an event loop stays that busy for this long, the machine cannot carry another member and the run ends, ms. */
+const BUSY_MS_MAX = 3 * 60_000;
 
 const { instances, rate, slowdown, write } = new Program('make services')
   .requiredOption('--instances <count>', 'members, each with one instance', integer(10, 5000))
@@ -60,6 +62,20 @@ function peakGb({ pid }: ChildProcess): number {
 const total = (replies: readonly Reply[], key: 'deaths' | 'cpuMs'): number =>
   replies.reduce((sum, reply) => sum + reply[key], 0);
 
+/** Waits until all processes have CPU time for another member. `members` is the number that are running. */
+async function untilNotBusy(members: number): Promise<void> {
+  const endMs = performance.now() + BUSY_MS_MAX;
+  for (;;) {
+    const reports = await all(hosts, { kind: 'report' });
+    if (reports.every(({ utilization }) => utilization <= UTILIZATION_MAX)) return;
+    if (performance.now() > endMs) {
+      const deaths = total(reports, 'deaths');
+      throw new Error(`${members} members leave no CPU time for another one; false dead declarations: ${deaths}`);
+    }
+    await pause(REPORT_MS);
+  }
+}
+
 const hosts = Array.from({ length: availableParallelism() }, spawn);
 const { address: seed } = await ask(hosts[0] as ChildProcess, { kind: 'start', index: 0, service: 'web', slowdown });
 for (let index = 1; index < instances - 1; index++) {
@@ -68,8 +84,7 @@ for (let index = 1; index < instances - 1; index++) {
     ask(host, { kind: 'start', index, service: 'web', slowdown, seed }),
     pause(1000 / rate),
   ]);
-  while ((await all(hosts, { kind: 'report' })).some(({ utilization }) => utilization > UTILIZATION_MAX))
-    await pause(REPORT_MS);
+  await untilNotBusy(index + 1);
   if (index % 50 === 0)
     console.error(
       `${index} members after ${Math.round(process.uptime())} s; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`,
