@@ -2,11 +2,11 @@ import { useEffect } from 'preact/hooks';
 import type { StateLetter } from '../agent/view/messages.ts';
 import { Glyph, SHAPE_OF } from './parts/glyph.tsx';
 import { Pulse } from './parts/pulse.tsx';
+import { headline } from './state/health.ts';
 import { isStale, silentMs, trouble } from './state/live.ts';
 import type { Counts } from './state/members.ts';
 import { type Picture, picture } from './state/picture.ts';
 import { only } from './state/shell.ts';
-import { headline } from './state/verdict.ts';
 import { clock, num } from './text.ts';
 
 /**

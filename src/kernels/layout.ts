@@ -50,7 +50,6 @@ export const HEADER_BYTES = 64;
 /** The size of the largest block that can be allocated from an arena's heap, bytes. */
 export const BLOCK_BYTES_MAX = 2048;
 
-
 /**
  * The maximum length of a hash chain in an interner. Ordinary strings make chains of at most ten entries, so only
  * deliberate hash collisions reach this limit.

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Change, Snapshot } from '../../src/agent/view/messages.ts';
 import { Follower, SILENCE_MS, type Source } from '../../src/dashboard/state/follow.ts';
+import { type Health, headline } from '../../src/dashboard/state/health.ts';
 import { Picture } from '../../src/dashboard/state/picture.ts';
 import { formatRoute, parseRoute } from '../../src/dashboard/state/route.ts';
-import { type Health, headline } from '../../src/dashboard/state/verdict.ts';
 import { InventedCluster } from './invented/cluster.ts';
 
 const START = 1_800_000_000_000;

@@ -12,7 +12,7 @@ import type { ClusterNode } from './node.ts';
 import { SERVICES_MAP } from './registry-port.ts';
 import type { Answers } from './requests.ts';
 
-/** The maximum size of a list of map entries that is sent to a leaf, in bytes of keys and values. */
+/** The size limit of the map entries in one answer to a leaf. Each character of a key counts as one byte. */
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
 
 interface RequestTarget extends ClusterNode {

@@ -86,10 +86,7 @@ export class LeafRegistration implements AsyncDisposable {
 
   /** @internal Used by the leaf. Resolves when a core member offers the service, and rejects when one refuses it. */
   async accepted(): Promise<void> {
-    while (
-      this.#problem === undefined &&
-      ![...this.#cores.values()].some(({ sentVersion }) => sentVersion > 0)
-    )
+    while (this.#problem === undefined && ![...this.#cores.values()].some(({ sentVersion }) => sentVersion > 0))
       await this.#next();
     if (this.#problem !== undefined) throw this.#problem;
   }
@@ -137,8 +134,7 @@ export class LeafRegistration implements AsyncDisposable {
 
   /** Resolves when all core members have the latest version of the service. */
   async #untilSent(): Promise<void> {
-    while ([...this.#cores.values()].some(({ sentVersion }) => sentVersion < this.#version))
-      await this.#next();
+    while ([...this.#cores.values()].some(({ sentVersion }) => sentVersion < this.#version)) await this.#next();
   }
 
   #next(): Promise<void> {

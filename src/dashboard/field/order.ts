@@ -2,7 +2,7 @@ import type { Members } from '../state/members.ts';
 
 /** In a cluster of up to this many members, each service of a zone gets a row of its own. */
 const ROWS_MAX = 1000;
-/** The order is rebuilt when more than this share of the members has come or gone since it was built. */
+/** The order is rebuilt when the number of known members has grown by more than this share since it was built. */
 const CHANGED_MAX = 0.1;
 
 /** Members that are drawn together: those of a zone, or those of one service in a zone. */

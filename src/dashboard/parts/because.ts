@@ -3,7 +3,7 @@ import { many, span } from '../text.ts';
 import { timeLeft } from './words.ts';
 
 /** The members whose probes of the suspect went unanswered. */
-export function witnesses({ steps }: Suspicion): readonly string[] {
+export function probers({ steps }: Suspicion): readonly string[] {
   const kinds = ['unanswered', 'suspected', 'confirmed'];
   return steps.filter(({ kind }) => kinds.includes(kind)).map(({ by }) => by);
 }
@@ -16,7 +16,7 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
  * the agent knows only who sent it.
  */
 export function reporter(suspicion: Suspicion): string | undefined {
-  return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
+  return probers(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
 /**
@@ -25,13 +25,13 @@ export function reporter(suspicion: Suspicion): string | undefined {
  */
 export function isCrash(suspicion: Suspicion): boolean {
   const { outcome, hasCrashed, steps } = suspicion;
-  return hasCrashed ?? (outcome === 'failed' && witnesses(suspicion).length > 0 && steps.at(-1)?.afterMs === 0);
+  return hasCrashed ?? (outcome === 'failed' && probers(suspicion).length > 0 && steps.at(-1)?.afterMs === 0);
 }
 
 /** The answer to "why was it declared dead?", in one sentence or two. */
 export function because(suspicion: Suspicion, now: number): string {
   const { name, outcome, steps } = suspicion;
-  const who = witnesses(suspicion);
+  const who = probers(suspicion);
   const [first = ''] = who;
   const end = steps.at(-1);
   if (who.length === 0) {

@@ -16,7 +16,7 @@ const SAME_MS = 60_000;
 /** The height of the chart of the time left, and the height of one member's lane. */
 const HIGH = 120;
 const LANE = 28;
-const WITNESSES_MAX = 8;
+const OBSERVERS_MAX = 8;
 /** Shorter timelines, as with the fast profile, are shown in milliseconds. */
 const FAST_MS = 2000;
 
@@ -199,12 +199,12 @@ function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly 
   const y = (leftMs: number): number => Math.round(14 + HIGH * (1 - leftMs / longestMs));
   const lane = (i: number): number => HIGH + 48 + i * LANE;
   const seen = steps.filter(({ kind }) => kind === 'unanswered' || kind === 'suspected' || kind === 'confirmed');
-  const witnesses = seen.slice(0, WITNESSES_MAX);
+  const observers = seen.slice(0, OBSERVERS_MAX);
   const corners = seen.flatMap(({ afterMs, leftMs }, i) => {
     const to = seen[i + 1]?.afterMs ?? end;
     return [`${x(afterMs)} ${y(leftMs)}`, `${x(to)} ${y(Math.max(0, leftMs - (to - afterMs)))}`];
   });
-  const bottom = lane(witnesses.length) + 16;
+  const bottom = lane(observers.length) + 16;
   return (
     <svg width={width} height={bottom + 24} role="img" aria-label="Time left to answer. The list below says the same.">
       {ticks(shown, isWide ? 7 : 3).map((ms) => (
@@ -238,7 +238,7 @@ function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly 
       <path d={`M${gutter} ${lane(0)}H${x(end)}`} class="was-silent" />
       {outcome === 'failed' && <path d={`M${x(end) - 5} ${lane(0) - 5}l10 10m0-10l-10 10`} class="mark-failed" />}
       {outcome === 'answered' && <path d={`M${x(end)} ${lane(0)}H${width - 8}`} class="was-alive" />}
-      {witnesses.map(({ by, afterMs }, i) => (
+      {observers.map(({ by, afterMs }, i) => (
         <g key={`${by}${afterMs}`}>
           <text y={lane(i + 1) + 4} class="ink">
             {by}

@@ -70,8 +70,8 @@ export interface EngineStats {
   /** Periodic work that was skipped because timers were late. */
   ticksShed: number;
   /**
-   * Times that this node postponed its verdict on an unresponsive member, for example because a late timer showed that
-   * this process itself had been paused (protocol §12.3).
+   * Times that this node postponed a suspicion or a dead declaration of an unresponsive member, for example because a
+   * late timer showed that this process itself had been paused (protocol §12.3).
    */
   verdictsDeferred: number;
   /** Nacks from members that probed for this node and got no ack. */

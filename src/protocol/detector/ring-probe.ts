@@ -214,7 +214,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * Ends the probe without a verdict, because no indirect prober has answered. Either our own network is at fault, or
+   * Ends the probe as inconclusive, because no indirect prober has answered. Either our own network is at fault, or
    * the probers do not know the member. The latter can happen if it is unverified: we have only heard of it from
    * others.
    */

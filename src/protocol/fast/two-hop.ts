@@ -123,7 +123,7 @@ export class TwoHop {
     const next = this.#leaders.nextLeader();
     // Resend the deaths only if the next slice's previous leader has failed. If it was merely replaced by a member with
     // a lower rank, it has forwarded everything. Resending could then even do harm: the new leader may be back from a
-    // partition, and would take our outdated reports that the members on its side are dead for news.
+    // partition, and would believe our outdated reports that the members on its side are dead.
     const hasFailed = this.#nextLeader >= 0 && this.#context.members.status(this.#nextLeader) > STATUS.suspect;
     if (hasFailed) this.#nextCatchUp = this.#newCatchUp(nowMs);
     this.#nextLeader = next;

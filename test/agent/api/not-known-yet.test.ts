@@ -4,7 +4,7 @@ import { healthRoutes } from '../../../src/agent/api/health.ts';
 import { waitingUntilKnown } from '../../../src/agent/api/not-known-yet.ts';
 import { ALONE_MS, firstContact } from '../../../src/agent/seeds/first-contact.ts';
 import { Catalog } from '../../../src/agent/services/catalog.ts';
-import { headline } from '../../../src/dashboard/state/verdict.ts';
+import { headline } from '../../../src/dashboard/state/health.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 import { fakeContext } from '../fake-context.ts';
 
