@@ -1,3 +1,4 @@
+import type { Cipher } from '../util/cipher.ts';
 import { HearsayError } from '../util/errors.ts';
 import { type BroadcastQueueArenaOptions, createBroadcastQueueArena } from './arenas/broadcast-queue.ts';
 import { createDeltaArena, type DeltaArenaOptions } from './arenas/delta.ts';
@@ -8,7 +9,6 @@ import { createPacketCodecArena, type PacketCodecOptions, STATE_CODEC_SIZES } fr
 import type {
   BackendName,
   BroadcastQueue,
-  Cipher,
   Delta,
   Digest,
   EngineKernels,

@@ -6,9 +6,9 @@ import {
   createSecretKey,
   randomFillSync,
 } from 'node:crypto';
-import type { Cipher } from '../kernels/contract.ts';
 import { assert } from '../util/assert.ts';
 import { COPIED_BYTES_MAX, concatBytes, totalLength } from '../util/bytes.ts';
+import type { Cipher } from '../util/cipher.ts';
 import { inPieces, type SlicedTask } from '../util/sliced-task.ts';
 import { REJECT } from './constants.ts';
 

@@ -1,5 +1,5 @@
-import type { Cipher } from '../kernels/contract.ts';
 import { bytesEqual, toHex } from '../util/bytes.ts';
+import type { Cipher } from '../util/cipher.ts';
 import { HearsayError } from '../util/errors.ts';
 import { hasCipherFor, hmac, setCipher } from './crypto.ts';
 

@@ -61,7 +61,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   'kernels/backend': { rooms: ALL_KERNELS, modules: [] },
   'calls/port': { rooms: ['util'], modules: [] },
   'transport/port': { rooms: ['util'], modules: [] },
-  wire: { rooms: [...PORT, 'calls/port'], modules: [] },
+  wire: { rooms: ['util', 'wire/constants', 'calls/port'], modules: [] },
   'protocol/port': { rooms: ['util'], modules: [] },
   protocol: { rooms: [...PORT, 'kernels/arenas/', 'wire', 'protocol/port', 'transport/port'], modules: [] },
   // A layer knows only the port of the engine.

@@ -1,7 +1,7 @@
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import { HandedLinks } from '../../driver/links/handed-links.ts';
-import type { Cipher } from '../../kernels/contract.ts';
 import { loadNative } from '../../kernels/native.ts';
+import type { Cipher } from '../../util/cipher.ts';
 import { nodeCipher, systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { LinkKeys } from '../../wire/link.ts';
