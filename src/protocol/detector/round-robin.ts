@@ -19,7 +19,7 @@ const SHED_PERIODS_MAX = 5;
  */
 const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
-export const PROOF_PERIODS = 8;
+const PROOF_PERIODS = 8;
 
 /**
  * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still

@@ -1,6 +1,5 @@
 import { transmitLimit } from '../../protocol/base/math.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
-import { PROOF_PERIODS } from '../../protocol/detector/round-robin.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 import { RejoinPings } from './rejoin-pings.ts';
@@ -8,7 +7,7 @@ import { RejoinPings } from './rejoin-pings.ts';
 /**
  * Checks that a cluster without failures stays quiet (SWIM §2.2). Between `begin()` and `end()` there must be no
  * membership events, and each member may send about one ping and one ack per period. Members of the fast profile may
- * also send a heartbeat in each ring interval, and one more ping every PROOF_PERIODS periods. Use it in a network
+ * also send a heartbeat in each ring interval, and one more ping every eight periods. Use it in a network
  * without losses, after all nodes agree and all updates have been sent.
  */
 export class CalmChecker implements Checker {
@@ -68,6 +67,6 @@ export class CalmChecker implements Checker {
 /** The packets that one member's probes and heartbeats cause in `ms` in an idle cluster, including the acks. */
 function packetsIn({ engine }: SimNode, ms: number): number {
   const { probeIntervalMs, ringIntervalMs } = engine.config;
-  const ring = ringIntervalMs > 0 ? ms / ringIntervalMs + (2 * ms) / probeIntervalMs / PROOF_PERIODS : 0;
+  const ring = ringIntervalMs > 0 ? ms / ringIntervalMs + (2 * ms) / probeIntervalMs / 8 : 0;
   return (2 * ms) / probeIntervalMs + ring;
 }

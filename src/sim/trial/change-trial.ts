@@ -90,8 +90,9 @@ function draw(seed: number): ChangeSetting {
 }
 
 /**
- * One run that makes each kind of change once. It checks that every member gets each change soon, and at a cost of
- * about one packet per member. `setting` overrides the values that are drawn from the seed.
+ * One run that makes each kind of change once. It checks that every member gets each change soon. It also bounds the
+ * packets of an update: PACKETS_MAX for each member, plus ORIGIN_PACKETS, which dominate in a small cluster. `setting`
+ * overrides the values that are drawn from the seed.
  */
 export async function runChangeTrial(
   seed: number,

@@ -1,4 +1,3 @@
-import { PAUSE_ALLOWANCES_MS, pauseLevel } from '../../../protocol/detector/timing.ts';
 import { type HostFault, Hosts, type HostTestbed } from '../shards/hosts.ts';
 import { checkAlarms } from './check-alarms.ts';
 import { checkActorLedger } from './check-ledger.ts';
@@ -133,7 +132,7 @@ export class ActorRun {
    */
   async #whileExcused(name: string, pausedMs: number): Promise<void> {
     const testbed = this.#testbed;
-    const endMs = testbed.nowMs + (PAUSE_ALLOWANCES_MS[pauseLevel(pausedMs)] as number);
+    const endMs = testbed.nowMs + excusedMs(pausedMs);
     while (testbed.nowMs < endMs) {
       const lists = await Promise.all([...this.hosts.names].map((host) => testbed.call(host, 'members')));
       if (!lists.flat().includes(name)) return;
@@ -166,4 +165,11 @@ function isOfDatabase(fault: ActorFault): fault is DatabaseFault {
 
 function isOfStart(fault: ActorFault): fault is StartFault {
   return fault.kind === 'pausedStart' || fault.kind === 'blockedStart' || fault.kind === 'restartAll';
+}
+
+/** How much longer the cluster may wait for a member that has announced a pause of `pausedMs`, ms. */
+function excusedMs(pausedMs: number): number {
+  if (pausedMs <= 320) return 0;
+  if (pausedMs <= 1120) return 1000;
+  return pausedMs <= 2320 ? 2500 : 6000;
 }
