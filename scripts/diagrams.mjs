@@ -15,6 +15,7 @@ import { instance } from '@viz-js/viz';
 import { buildSync } from 'esbuild';
 import * as vega from 'vega';
 import { compile } from 'vega-lite';
+import { exportsOf } from './constants.mjs';
 import { plots } from './diagrams/plots.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -179,7 +180,7 @@ function parts() {
 }
 
 async function detector() {
-  const { ANY, STATE_MACHINES } = await import('../modules/protocol/detector/transitions.js');
+  const { ANY, STATE_MACHINES } = await exportsOf(join(root, 'src/protocol/detector/transitions.ts'));
   const clusters = STATE_MACHINES.map((machine, i) => {
     const stages = new Set(machine.transitions.flatMap(({ from, to }) => [from, to]));
     const nodes = [...stages].map((stage) => {

@@ -20,7 +20,7 @@ import { AccusationChecks } from './detector/accusation-checks.ts';
 import { Accusations } from './detector/accusations.ts';
 import { Investigations } from './detector/investigations.ts';
 import { MajorityPolls } from './detector/majority-poll.ts';
-import type { ProbeParts } from './detector/parts.ts';
+import { noteRefutation, type ProbeParts } from './detector/parts.ts';
 import { Pauses } from './detector/pauses.ts';
 import type { PingPort } from './detector/ping.ts';
 import { ProbePace } from './detector/probe-pace.ts';
@@ -253,15 +253,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       commands.onMemberChange();
     },
     beforeBulkChange: forgetPlaces,
-    onRefuted: (nowMs) => {
-      // Refuting an accusation normally adds 1 to our health score (higher is worse). The fast profile sets the score
-      // to 1 instead. The accusation has reached us, so any partition is over. But the partition may have left us with
-      // the worst score, at which the ring would wait seconds for a heartbeat.
-      context.awareness.apply(self.isFast ? 1 - context.awareness.score : 1);
-      if (!self.isFast) return;
-      suspicions.checkAll(nowMs);
-      ring.watchAt(nowMs);
-    },
+    onRefuted: (nowMs) => noteRefutation(nowMs, probing, ring),
   };
   membership.watch(watcher);
   const fastMerged = new FastMergedChanges({ context, updates, urgent, events, suspicions, watcher });

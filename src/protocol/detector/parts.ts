@@ -30,3 +30,18 @@ export function noteAck(nowMs: number, { port, slot, startMs, isSameProcess }: P
   membership.noteExt(nowMs, slot, ext);
   if (areBothFast(context, slot) && context.scope.isNear(slot)) context.farthest.note(slot, nowMs - startMs);
 }
+
+/** Called when we have refuted an accusation. Its arrival shows that any partition around us is over. */
+export function noteRefutation(
+  nowMs: number,
+  { context, suspicions }: ProbeParts,
+  ring: { watchAt(nowMs: number): void },
+): void {
+  const { awareness, self } = context;
+  // A refutation normally adds 1 to our health score (higher is worse). The fast profile sets the score to 1 instead,
+  // because a partition may have left us with the worst score, at which the ring would wait seconds for a heartbeat.
+  awareness.apply(self.isFast ? 1 - awareness.score : 1);
+  if (!self.isFast) return;
+  suspicions.checkAll(nowMs);
+  ring.watchAt(nowMs);
+}

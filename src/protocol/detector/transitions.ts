@@ -54,9 +54,11 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
   ['indirect', 'silence', 'suspect'],
   // The indirect probers got no ack either. Run a RING_PROBE before suspecting the member: three nacks are too few to
   // show that nobody can reach it, and a member on the ring gets little time to refute a suspicion.
-  [ANY, 'nack', 'ring probe'],
+  ['indirect', 'nack', 'ring probe'],
+  ['deferred', 'nack', 'ring probe'],
   // No prober has sent even a nack, although other packets reach us. Our outgoing packets are probably being lost.
-  [ANY, 'no nack', 'inconclusive'],
+  ['indirect', 'no nack', 'inconclusive'],
+  ['deferred', 'no nack', 'inconclusive'],
   [ANY, 'ack', 'alive'],
   [ANY, 'outdated', 'dropped'],
 ]);

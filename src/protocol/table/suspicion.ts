@@ -9,7 +9,7 @@ export interface SuspicionLimits {
 /**
  * A running suspicion: who accuses the suspect, and when the suspicion expires unless it is refuted (protocol §12).
  * This class runs no timer. The failure detector schedules one for `deadlineMs`, and ignores timers whose token is not
- * `token`.
+ * `token`. The suspicion's stage is in RunningSuspicion. The flags here remain because released types name them.
  *
  * Invariants: confirmations <= wanted. There are at most wanted + 1 accusers. deadlineMs is never before the start plus
  * minMs, and confirmations only bring it closer.
