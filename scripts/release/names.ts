@@ -1,6 +1,6 @@
 // The public names of a built checkout that its types do not show: one line for each.
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -35,6 +35,14 @@ export async function namesOf(root: string): Promise<string[]> {
     ...found('make', 'Makefile', /^([a-z-]+):.*## /gm),
   ];
   return [...new Set(names)].sort();
+}
+
+/** Leaves out the make targets that neither the README nor a user page names. Those are for developers only. */
+export function promised(root: string, names: readonly string[]): string[] {
+  const pages = readdirSync(join(root, 'docs')).flatMap((file) => (file.endsWith('.md') ? `docs/${file}` : []));
+  const text = ['README.md', ...pages].map((page) => readFileSync(join(root, page), 'utf8')).join('\n');
+  const named = new Set(text.match(/\bmake [a-z-]+/g));
+  return names.filter((name) => !name.startsWith('make ') || named.has(name));
 }
 
 /** What each entry point really exports, as ESM and as CommonJS. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { buildCommit, ROOT } from './build.ts';
 import { implementationsOf } from './implementations.ts';
 import { jsonFieldsOf } from './json-fields.ts';
-import { namesOf } from './names.ts';
+import { namesOf, promised } from './names.ts';
 import { readHandoff, readTables, writeHandoff, writeTables } from './stored-actors.ts';
 import { readAgent, writeAgent } from './stored-agent.ts';
 import { readMap, writeMap } from './stored-map.ts';
@@ -25,7 +25,7 @@ mkdirSync(folder, { recursive: true });
 const write = (file: string, text: string): void => writeFileSync(join(folder, file), `${text}\n`);
 
 const names = await namesOf(build);
-write('names.txt', names.join('\n'));
+write('names.txt', promised(build, names).join('\n'));
 write('json.txt', (await jsonFieldsOf(build, names)).join('\n'));
 write('types.txt', new PublicTypes(build).list().join('\n'));
 write('implementations.txt', implementationsOf(build));

@@ -45,7 +45,7 @@ describe.each(RELEASES)('release %s', (commit) => {
   });
 
   // Guarantee release-1
-  it('every command, flag, setting, route, warning, metric and make target is still there', () => {
+  it('every command, flag, setting, route, warning, metric and documented make target is still there', () => {
     expect(linesOf('names.txt').filter((name) => !names.has(name))).toEqual([]);
   });
 
