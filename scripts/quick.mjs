@@ -32,6 +32,9 @@ function subject(file) {
   return basename(file).replace(/\..*/, '');
 }
 
+/** The slow tests of a source folder that are not named after it. */
+const TESTS_OF = new Map([['detector', ['busy-ring', 'fast', 'misleading']]]);
+
 async function test() {
   const changed = changedFiles();
   const folders = new Set(changed.flatMap((file) => /^(?:src|test)\/([^/]+)\//.exec(file)?.[1] ?? []));
@@ -42,6 +45,7 @@ async function test() {
   if (built.code !== 0) return built;
 
   const names = new Set(changed.flatMap((file) => [subject(file), basename(dirname(file))]));
+  for (const [folder, tests] of TESTS_OF) if (names.has(folder)) for (const name of tests) names.add(name);
   const wanted = [...PURE_FOLDERS, ...others.filter((name) => name !== 'interop')].flatMap(testFiles).filter((file) => {
     const isSlow = /^\/\/ @module-tag slow$/m.test(readFileSync(`${root}${file}`, 'utf8'));
     return !isSlow || names.has(subject(file)) || names.has(subject(file).split('-')[0]);

@@ -13,6 +13,7 @@ check() {
 }
 
 check sweeps
+check sim-swarm "--overload --seeds 500"
 check interop "installs tools runtimes ecosystem flags restarts settled"
 check platforms
 
@@ -24,6 +25,16 @@ check pubsub "--processes 3 --bytes 100 --rounds 1"
 check calls
 check watchers
 check loadtest "--nodes 1000"
+check services "--instances 20"
+check detection "--nodes 5 --js-nodes 100 --runs 1"
+check overlay "--nodes 100 --seeds 1"
+check leaves "--core 20 --leaves 500 --only simulated"
+check actors
+check alarms
+check kv-soak "--minutes 1"
+check shards
+check papers
+check bench
 
 if ((${#failed[@]} > 0)); then
   printf 'FAILED: %s\n' "${failed[@]}"
