@@ -7,8 +7,8 @@ import type { ShardHostStatus, ShardsStatus } from './types.ts';
 const LOSS_SHOWN_MS = 600_000;
 
 /**
- * Asks all hosts for their status. Asks once more if the hosts change meanwhile, because such a change starts handoffs
- * at once.
+ * Asks all hosts for their status. If a host joins or leaves meanwhile, shards start to move and the replies are
+ * outdated, so it asks once more.
  */
 export async function surveyStatus(context: Context, isRepeated = false): Promise<ShardsStatus> {
   const { view } = context.hosts;

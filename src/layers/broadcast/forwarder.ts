@@ -40,7 +40,10 @@ const SLOW_WAITS = 3;
 /** The maximum number of messages that are sent in one turn. The rest follows in the next turn. */
 const SENDS_PER_TURN = 64;
 
-/** The members we forward to get a deadline this many ack timeouts before ours, so that our own report is on time. */
+/**
+ * When we forward a broadcast, the receivers get an earlier deadline than ours, so that our own report is on time. This
+ * is the difference, in ack timeouts.
+ */
 const EARLIER_WAITS = 2;
 /**
  * A task's timer counts as late when it fires more than LATE x the ack timeout after its due time. The task is then

@@ -26,7 +26,7 @@ export class Rumors {
   readonly #seen: SeenSet;
   readonly #id = new Uint8Array(RUMOR_ID_BYTES);
 
-  /** `overheadBytes` returns how many bytes label and encryption add to a gossip packet. */
+  /** `overheadBytes` returns how many bytes the label and the encryption add to a gossip packet. */
   constructor(context: Context, queue: UpdateQueue, ticks: GossipTicks, overheadBytes: () => number) {
     this.#context = context;
     this.#queue = queue;

@@ -23,6 +23,9 @@ interface FastMergedParts {
 /**
  * On the fast path, the member table merges simple updates without the engine, and notes the changes in its journal
  * (protocol §24.12). This class acts on those changes afterwards.
+ *
+ * Membership cannot do that, because it works from the received records, which no longer exist by then. The fast path
+ * takes only updates that need no decision, so this class merely reports and forwards them.
  */
 export class FastMergedChanges {
   readonly #parts: FastMergedParts;

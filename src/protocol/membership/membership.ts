@@ -44,8 +44,8 @@ export interface TableWatcher {
 
 /**
  * Passes records to the member table and acts on the changes: events, updates to pass on, suspicions, our own
- * refutations (protocol §9). The table alone decides how a record changes a row. This class alone decides
- * what follows from it.
+ * refutations (protocol §9). The table alone decides how a record changes a row, and this class decides what follows
+ * from it. The exception is a change that the table has merged on the fast path (see FastMergedChanges).
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
