@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
+import { HEADER } from '../../src/kernels/layout.ts';
 import { zones } from '../../src/layers/zones/index.ts';
 import { PROFILES } from '../../src/protocol/base/config.ts';
 import { sealOptionsOf } from '../../src/protocol/base/derived.ts';
@@ -25,6 +26,8 @@ import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../helpers/messa
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
+const OUTSIDE = Uint8Array.of(127, 0, 0, 2);
+const PRIVATE = { allowedCidrs: ['127.0.0.1/32'] };
 const SELF = { ip: LOCALHOST, port: 1 };
 const FAST = { ext: EXT.present | EXT.fast, layers: REPAIR_BIT };
 /** Of it and the engine under test, it is the slice leader. */
@@ -37,6 +40,9 @@ const inZone = (zone, text = '') => ({
   layers: REPAIR_BIT | (1 << zones.id),
   meta: encodeTags({ ...zoneTags(zone, 1), text }),
 });
+/** With zones, these members share the zone of the engines and their peer. None of them outranks the peer. */
+const NEAR = [1, 3, 5, 7, 9, 13];
+const zoneOf = (i) => (NEAR.includes(i) ? 'here' : 'there');
 
 /** An engine whose clock stands. What it sends is only noted. */
 function makeEngine(backendName, key, label, more) {
@@ -64,9 +70,15 @@ function makeEngine(backendName, key, label, more) {
   return { engine, kernels, keyring, heartbeatTable, options, seal: new PacketSeal(options), seen, drain };
 }
 
-/** With zones, the members are in another one than the engines and their peer. */
-async function setUp(key, label, members, hasZones = false) {
-  const own = hasZones ? { layers: [{ kind: zones }], meta: inZone('here').meta } : {};
+async function socketAt(ip, port) {
+  const socket = createSocket('udp4').bind(port, ip.join('.'));
+  await once(socket, 'listening');
+  onTestFinished(() => void socket.close());
+  return { socket, address: { ip, port: socket.address().port } };
+}
+
+async function setUp(key, label, members, { hasZones = false, ...settings } = {}) {
+  const own = { ...settings, ...(hasZones && { layers: [{ kind: zones }], meta: inZone('here').meta }) };
   const [native, twin] = ['native', 'js'].map((backend) => makeEngine(backend, key, label, own));
   // With a filter the table merges nothing by itself, so this engine applies its own rules to every update.
   const filtering = makeEngine('js', key, label, { ...own, aliveFilter: () => true });
@@ -84,12 +96,11 @@ async function setUp(key, label, members, hasZones = false) {
   const { port } = await socket.open();
   socket.keepHeartbeats({ board: native.heartbeatTable, now: () => 0, alarm() {} });
   socket.useFastPath(0, native.kernels.table, addonSeal(native.options));
-  const other = createSocket('udp4').bind(0, '127.0.0.1');
-  await once(other, 'listening');
-  onTestFinished(() => socket.close().then(() => void other.close()));
-  other.on('message', (bytes) => native.seen.answers.push(bytes));
-  const peer = { ip: LOCALHOST, port: other.address().port };
-  const all = Array.from({ length: members }, (_, i) => member(i, hasZones ? inZone('there') : {}));
+  onTestFinished(() => socket.close());
+  const other = await socketAt(LOCALHOST, 0);
+  other.socket.on('message', (bytes) => native.seen.answers.push(bytes));
+  const peer = other.address;
+  const all = Array.from({ length: members }, (_, i) => member(i, hasZones ? inZone(zoneOf(i)) : {}));
   const leader = aliveBytes(PEER, LOCALHOST, { ...FAST, ...(hasZones && inZone('here')), port: peer.port });
   for (const { engine, kernels, seal, drain, seen } of [native, twin, filtering]) {
     engine.handlePacket(0, SELF, seal.seal(compound(leader, ...all), true));
@@ -99,10 +110,12 @@ async function setUp(key, label, members, hasZones = false) {
     drain();
     seen.answers.length = 0;
   }
-  const send = async (datagram) => {
-    other.send(datagram, port, '127.0.0.1');
+  /** Resolves with true when the addon's socket has finished the datagram. */
+  const send = async (datagram, from = other) => {
+    const { passedOn } = counts;
+    from.socket.send(datagram, port, '127.0.0.1');
     for (const { engine, drain } of [twin, filtering]) {
-      engine.handlePacket(0, peer, datagram);
+      engine.handlePacket(0, from.address, datagram);
       drain();
     }
     counts.sent++;
@@ -110,13 +123,17 @@ async function setUp(key, label, members, hasZones = false) {
       expect(socket.stats.packetsReceived).toBe(counts.sent);
       expect(native.seen.answers.length).toBe(twin.seen.answers.length);
     });
+    return counts.passedOn === passedOn;
   };
+  /** Puts an outdated update about the peer first, which makes the peer the origin of the datagram. */
+  const fromPeer = (update) =>
+    compound(aliveBytes(PEER, LOCALHOST, { ...FAST, port: peer.port, incarnation: 0 }), update);
   const ping = (seqNo, digests) => {
     const out = new Uint8Array(256);
     const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf(PEER) });
     return out.slice(0, encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source, digests));
   };
-  return { native, twin, filtering, counts, send, ping };
+  return { native, twin, filtering, counts, peer, send, ping, fromPeer };
 }
 
 const rejectedBy = ({ engine }) => Object.values(engine.stats.rejected).reduce((sum, count) => sum + count);
@@ -128,45 +145,95 @@ const stateOf = ({ engine, seal, seen }) => ({
   answers: seen.answers.map((bytes) => toHex(seal.open(bytes))),
 });
 
+/**
+ * The bytes of the member table and its interners, without the table's sequence lock. That counts attempts to write,
+ * and the engine tries again to merge a datagram that the socket has given up on.
+ */
+function arenasOf({ kernels: { table, names, profiles } }) {
+  const arenas = [table, names, profiles].map(({ arena }) => new Uint8Array(arena).slice());
+  arenas[0].fill(0, HEADER.seq, HEADER.seq + 4);
+  return arenas;
+}
+
+function expectSameBytes(native, twin) {
+  const expected = arenasOf(twin);
+  const firstDifferences = arenasOf(native).map((bytes, i) =>
+    Buffer.compare(bytes, expected[i]) === 0 ? 'none' : bytes.findIndex((byte, at) => byte !== expected[i][at]),
+  );
+  expect(firstDifferences).toEqual(['none', 'none', 'none']);
+}
+
 describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
   it.each([
-    ['a key and a label', KEY, 'blue', false],
-    ['a key', KEY, '', false],
-    ['a label', NO_KEY, 'blue', false],
-    ['neither', NO_KEY, '', false],
-    ['a key and zones', KEY, '', true],
-  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label, hasZones) => {
-    const { native, twin, filtering, counts, send, ping } = await setUp(key, label, 12, hasZones);
+    ['a key and a label', KEY, 'blue', {}],
+    ['a key', KEY, '', {}],
+    ['a label', NO_KEY, 'blue', {}],
+    ['neither', NO_KEY, '', {}],
+    ['a key and zones', KEY, '', { hasZones: true }],
+    ['a key and allowedCidrs', KEY, '', PRIVATE],
+  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label, options) => {
+    const { native, twin, filtering, counts, send, ping, fromPeer } = await setUp(key, label, 12, options);
+    /** The updates that the socket has merged, by the zone of their subject. */
+    const merged = { here: 0, there: 0 };
     const prng = new Prng(key.length + label.length);
     let last = twin.seal.seal(ping(1), false);
     for (let step = 0; step < 250; step++) {
       const i = prng.below(14);
       const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
-      const own = aliveBytes(PEER, LOCALHOST, {
-        ...FAST,
-        port: twin.engine.member(PEER).address.port,
-        incarnation: 0,
-      });
       const text = 'x'.repeat(step);
+      const fields = options.hasZones ? inZone(zoneOf(i), text) : { meta: bytesOf(text) };
+      const alive = member(i, { incarnation: incarnation + 1, ...fields });
       const message = [
         ping(prng.next() >>> prng.below(32) || 1),
         deadBytes(`m${i}`, incarnation, PEER, EVIDENCE.confirmed),
-        compound(
-          own,
-          member(i, { incarnation: incarnation + 1, ...(hasZones ? inZone('there', text) : { meta: bytesOf(text) }) }),
-        ),
+        // With zones the peer is the slice leader, and the table leaves updates about that member to the engine.
+        options.hasZones ? alive : fromPeer(alive),
         prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, PEER) : deadBytes(`m${i}`, incarnation, PEER),
       ][prng.below(prng.below(4) === 0 ? 4 : 3)];
       const datagram = twin.seal.seal(message, message[0] !== MESSAGE.ping).slice();
       const harm = prng.below(12);
       if (harm === 0) datagram[prng.below(datagram.length)] ^= 1 << prng.below(8);
       last = harm === 1 ? datagram.subarray(0, 1 + prng.below(datagram.length)) : harm === 2 ? last : datagram;
-      await send(last);
+      const events = native.seen.events.length;
+      if ((await send(last)) && native.seen.events.length > events) merged[zoneOf(i)]++;
+      expectSameBytes(native, twin);
     }
     expect(stateOf(native)).toEqual(stateOf(twin));
     expect([native.engine.members(), native.seen.events]).toEqual([filtering.engine.members(), filtering.seen.events]);
     expect(rejectedBy(twin)).toBeGreaterThan(10);
     expect(counts.sent - counts.passedOn).toBeGreaterThan(60);
+    expect(Math.min(merged.here, merged.there)).toBeGreaterThan(10);
+  });
+
+  it('with allowedCidrs passes on all joins and all datagrams from outside, for the engine to check', async () => {
+    const { native, twin, filtering, peer, send, ping, fromPeer } = await setUp(KEY, '', 12, PRIVATE);
+    const outsider = await socketAt(OUTSIDE, peer.port);
+    const death = deadBytes('m1', 2, PEER, EVIDENCE.confirmed);
+    const outsideAlive = (name) => fromPeer(aliveBytes(name, OUTSIDE, { ...FAST, port: 101, incarnation: 3 }));
+    const steps = [
+      ['the ping that verifies the peer', ping(1), 'passed on'],
+      ['a ping', ping(2), 'finished'],
+      ['a ping from outside', ping(3), 'refused', outsider],
+      ['an update', fromPeer(member(1, { incarnation: 2, meta: bytesOf('new') })), 'finished'],
+      ['a death from outside', death, 'refused', outsider],
+      ['a death', death, 'finished'],
+      ['a return at an address outside', outsideAlive('m1'), 'refused'],
+      ['a join at an address outside', outsideAlive('stranger'), 'refused'],
+      ['a join from outside', fromPeer(member(12)), 'refused', outsider],
+      ['a join', fromPeer(member(13)), 'passed on'],
+    ];
+    native.seen.events.length = twin.seen.events.length = filtering.seen.events.length = 0;
+    for (const [what, message, outcome, from] of steps) {
+      const { refusedByCidr } = native.engine.stats;
+      const isFinished = await send(twin.seal.seal(message, message[0] !== MESSAGE.ping).slice(), from);
+      const isRefused = native.engine.stats.refusedByCidr > refusedByCidr;
+      expect(isFinished ? 'finished' : isRefused ? 'refused' : 'passed on', what).toBe(outcome);
+      expectSameBytes(native, twin);
+    }
+    expect(native.seen.events).toEqual(['update m1', 'dead m1', 'join m13']);
+    expect(stateOf(native)).toEqual(stateOf(twin));
+    const resultOf = ({ engine, seen }) => [engine.members(), engine.stats.refusedByCidr, seen.events];
+    expect(resultOf(native)).toEqual(resultOf(filtering));
   });
 
   it('draws the nonces of its acks from the source of the engine', async () => {
