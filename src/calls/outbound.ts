@@ -1,3 +1,4 @@
+import { assert } from '../util/assert.ts';
 import { Fifo } from '../util/fifo.ts';
 import { Channel } from './channel.ts';
 import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from './frames.ts';
@@ -63,6 +64,7 @@ export class Outbound extends Channel {
   }
 
   add(request: Request): void {
+    assert(!this.isRetired, 'a retired link takes no requests');
     request.onCancel = this.#onCancel;
     this.#lane(request.service).waiting.push(request);
     this.#wake();
@@ -176,6 +178,7 @@ export class Outbound extends Channel {
       this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length + (tail?.length ?? 0) : 0);
     if (freeBytes < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;
     lane.waiting.shift();
+    assert(request.id === 0, 'a request is sent at most once');
     request.id = ++this.#lastId;
     this.writer.add({ kind: isMessage ? FRAME.message : FRAME.request, service, id: request.id, body, tail });
     if (isMessage) messages.push(request);

@@ -1,4 +1,5 @@
 import { ACTOR_HOOKS, type HostHooks, REDIRECT } from '../util/actor-hooks.ts';
+import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
@@ -247,6 +248,7 @@ export class Copies {
 
   /** Runs a task with exclusive access to the copy. */
   async work<T>(copy: Copy, task: () => Promise<T>): Promise<T> {
+    assert(!copy.isBusy, 'a copy has one task at a time');
     copy.isBusy = true;
     const result = await task();
     copy.isBusy = false;
@@ -260,6 +262,7 @@ export class Copies {
    * which means closed with its state serialized.
    */
   async open(copy: Copy): Promise<boolean> {
+    assert(copy.isBusy && copy.phase === 'packed', 'a copy is opened by its task, and only when it is packed');
     const { gain, lose, isJob } = this.#callbacks;
     const abort = new AbortController();
     const activation: Activation = {
@@ -333,7 +336,8 @@ export class Copies {
 
   /** Admits no more calls, waits for the running ones and calls `lose`. Then the copy is packed. */
   async close(copy: Copy): Promise<void> {
-    const activation = copy.activation as Activation;
+    const { activation } = copy;
+    assert(copy.isBusy && activation, 'a copy is closed by its task, and only after it was opened');
     copy.phase = 'closing';
     await this.#idle(copy, activation.batch);
     activation.abort.abort();
