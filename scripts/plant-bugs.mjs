@@ -267,6 +267,14 @@ export const BUGS = [
     to: 'new Copy(id, epoch, lineage, undefined)',
     trial: 'shards',
   },
+  {
+    name: 'replies-in-order',
+    what: 'a reply is matched with the oldest open request, whatever its id',
+    file: 'src/calls/outbound.ts',
+    from: 'this.#take(id)?.finish(body)',
+    to: 'this.#take(this.#open.keys().next().value)?.finish(body)',
+    trial: 'shards',
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
