@@ -7,10 +7,14 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
-const COPIED = ['dist', 'modules', 'scripts', 'src', 'test', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
+const COPIED = [
+  ...['dist', 'modules', 'native/test', 'scripts', 'src', 'test'],
+  ...['package.json', 'tsconfig.json', 'vitest.config.ts'],
+];
 const TESTS = [
   ...['fast-merge', 'cipher', 'map-records.twin', 'interner.test', 'member-table.test', 'packet-codec.test'],
   ...['broadcast-queue.contract', 'delta.contract', 'digest.contract', 'native/receivers', 'cluster/handover'],
+  ...['agent/systemd', 'native/icmp', 'native/lifecycle'],
   ...['heartbeats', 'receive-fast-path', 'net-transport', 'packet-sockets', 'udp-teardown'].map(
     (name) => `transport/${name}`,
   ),

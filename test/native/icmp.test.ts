@@ -16,7 +16,8 @@ test.runIf(canRun)('ICMP messages of every kind do not disturb a node', () => {
   expect(String(built.stderr)).toBe('');
   const child = spawnSync(process.execPath, [repoPath('test/native/children/icmp.mjs')], {
     encoding: 'utf8',
-    env: { ...process.env, LD_PRELOAD: library },
+    // `make sanitizers` preloads a runtime, which must stay first.
+    env: { ...process.env, LD_PRELOAD: `${process.env['LD_PRELOAD'] ?? ''} ${library}`.trim() },
     timeout: 60_000,
   });
   expect(child).toMatchObject({ status: 0, stdout: '100 messages\n', stderr: '' });
