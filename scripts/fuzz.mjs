@@ -22,7 +22,7 @@ import {
   EngineTarget,
   Finding,
   REASONS,
-  SealTarget,
+  EnvelopeTarget,
   StreamTarget,
 } from './fuzz/targets.mjs';
 
@@ -53,17 +53,17 @@ const collectGarbage = runInNewContext('gc');
 const backends = availableBackends();
 const inputs = new Inputs(seed, loadCorpus());
 const codec = new CodecTarget(backends);
-const seal = new SealTarget();
+const envelope = new EnvelopeTarget();
 const stream = new StreamTarget();
 const engine = new EngineTarget(backends, seed);
 const reconcile = new ReconcileTarget(seed);
 const dns = new DnsTarget();
 const broadcast = new BroadcastTarget(seed);
-const targets = [codec, seal, stream, engine, reconcile, dns, broadcast];
+const targets = [codec, envelope, stream, engine, reconcile, dns, broadcast];
 /** Of 36 turns each: those of the codec have 32 inputs, the others 16. */
 const TURNS = [
   ...new Array(20).fill(codec),
-  ...new Array(4).fill(seal),
+  ...new Array(4).fill(envelope),
   ...new Array(4).fill(stream),
   ...new Array(4).fill(engine),
   reconcile,

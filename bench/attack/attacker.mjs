@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Keyring } from '../../modules/wire/keyring.js';
-import { PacketSeal } from '../../modules/wire/packet.js';
-import { StreamSeal } from '../../modules/wire/stream.js';
+import { PacketEnvelope } from '../../modules/wire/packet.js';
+import { StreamEnvelope } from '../../modules/wire/stream.js';
 import { systemNonces } from '../../modules/wire/crypto.js';
 import { options, serve } from '../../scripts/process.mjs';
 
@@ -32,8 +32,8 @@ class Attacker {
       skipInboundLabelCheck: false,
       nonces: systemNonces(),
     };
-    this.#packets = new PacketSeal(seal);
-    this.#streams = new StreamSeal(seal);
+    this.#packets = new PacketEnvelope(seal);
+    this.#streams = new StreamEnvelope(seal);
   }
 
   get target() {
@@ -55,7 +55,7 @@ class Attacker {
   /** Sends a datagram. Resolves when the system has taken it. */
   async send(message, to = this.target) {
     this.#socket ??= await this.listen('127.0.0.1');
-    const datagram = this.#packets.seal(message, false);
+    const datagram = this.#packets.encode(message, false);
     const [host, port] = to.split(':');
     this.spent.packets++;
     this.spent.bytes += datagram.length;

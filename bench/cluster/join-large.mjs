@@ -50,7 +50,7 @@ else await main();
 
 async function crowd() {
   process.on('disconnect', () => process.exit());
-  const [{ chooseBackend, TURN_CODEC_SIZES }, { CODEC, PACKET, RECORD }, { MESSAGE }, { encodeAck, encodeNodeState, encodePushPullHeader }, { StreamSeal }, { lzwDecompress }] =
+  const [{ chooseBackend, TURN_CODEC_SIZES }, { CODEC, PACKET, RECORD }, { MESSAGE }, { encodeAck, encodeNodeState, encodePushPullHeader }, { StreamEnvelope }, { lzwDecompress }] =
     await Promise.all(
       ['kernels/backend', 'kernels/layout', 'wire/constants', 'wire/messages', 'wire/stream', 'wire/lzw'].map((path) => import(`../../modules/${path}.js`)),
     );
@@ -88,7 +88,7 @@ async function crowd() {
     });
   }
   const plain = { keyring: undefined, label: new Uint8Array(0), protocolVersion: 2, verifyIncoming: true, verifyOutgoing: true, compression: true, skipInboundLabelCheck: false, nonces: undefined };
-  const seal = new StreamSeal(plain);
+  const seal = new StreamEnvelope(plain);
   const sealed = seal.wrap(state.subarray(0, end), false);
   const tcp = createServer({ allowHalfOpen: true }, (socket) => {
     const reader = seal.reader(true);

@@ -34,7 +34,7 @@ export function loadCorpus() {
     ...vectors('compress-lzw').cases.flatMap(({ message }) => (message === undefined ? [] : [message])),
   ];
   const plain = [...new Set(hexes)].map(fromHex).filter(({ length }) => length > 0 && length <= INPUT_BYTES_MAX);
-  const sealed = layers
+  const encoded = layers
     .filter(({ key, label }) => key !== null || label !== '')
     .map((entry) => ({ bytes: fromHex(entry.packet), key: keyOf(entry), label: entry.label }));
   const streams = vectors('streams').exchanges.flatMap((exchange) =>
@@ -48,7 +48,7 @@ export function loadCorpus() {
       .filter(({ bytes }) => bytes.length > 0 && bytes.length <= INPUT_BYTES_MAX),
   );
   const streamsPlain = streams.filter(({ key, label, isFirst }) => key === null && label === '' && isFirst);
-  return { plain, sealed, streams, streamsPlain };
+  return { plain, encoded, streams, streamsPlain };
 }
 
 export class Inputs {

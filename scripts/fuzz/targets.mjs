@@ -9,8 +9,8 @@ import { REFUSED } from '../../modules/state/reconcile/port.js';
 import { bytesOf, toHex } from '../../modules/util/bytes.js';
 import { REJECT } from '../../modules/wire/constants.js';
 import { Keyring } from '../../modules/wire/keyring.js';
-import { PacketSeal } from '../../modules/wire/packet.js';
-import { StreamSeal } from '../../modules/wire/stream.js';
+import { PacketEnvelope } from '../../modules/wire/packet.js';
+import { StreamEnvelope } from '../../modules/wire/stream.js';
 import { compressed, encryptedPacket } from './inputs.mjs';
 
 export const REASONS = [
@@ -87,7 +87,7 @@ export class CodecTarget {
 
 const NO_LABEL = new Uint8Array(0);
 
-function sealOptions(key, label, overrides = {}) {
+function envelopeOptions(key, label, overrides = {}) {
   return {
     keyring: key === null ? undefined : Keyring.create([], key),
     label: bytesOf(label),
@@ -123,15 +123,15 @@ class PerSecret {
 }
 
 /** Label and encryption of packets. */
-export class SealTarget {
+export class EnvelopeTarget {
   name = 'seal';
   counts = new Counts();
-  #seals = new PerSecret((key, label) => new PacketSeal(sealOptions(key, label)));
+  #envelopes = new PerSecret((key, label) => new PacketEnvelope(envelopeOptions(key, label)));
 
   run(inputs) {
     for (let i = 0; i < 16; i++) {
-      const { bytes, key, label } = inputs.pick(inputs.corpus.sealed);
-      const seal = this.#seals.get(key, label);
+      const { bytes, key, label } = inputs.pick(inputs.corpus.encoded);
+      const envelope = this.#envelopes.get(key, label);
       let input;
       if (key === null || inputs.below(2) === 0) input = inputs.damaged(bytes);
       else {
@@ -140,7 +140,7 @@ export class SealTarget {
         );
         if (inputs.below(2) === 0) input = inputs.damaged(input);
       }
-      const plain = seal.open(input);
+      const plain = envelope.open(input);
       if (typeof plain !== 'number' && plain.length > input.length)
         throw new Finding('a packet grew when opened', input);
       this.counts.add(typeof plain === 'number' ? -plain : 0, input);
@@ -153,18 +153,18 @@ export class SealTarget {
 export class StreamTarget {
   name = 'stream';
   counts = new Counts();
-  #seals = new PerSecret((key, label) => new StreamSeal(sealOptions(key, label)));
+  #envelopes = new PerSecret((key, label) => new StreamEnvelope(envelopeOptions(key, label)));
 
   run(inputs) {
     for (let i = 0; i < 16; i++) {
       const { bytes, key, label, isFirst } = inputs.pick(inputs.corpus.streams);
-      const seal = this.#seals.get(key, label);
+      const envelope = this.#envelopes.get(key, label);
       let input = inputs.damaged(bytes);
       if (inputs.below(3) === 0) {
         const inner = inputs.damaged(inputs.pick(inputs.corpus.streamsPlain).bytes);
-        if (inner.length > 0) input = seal.wrap(inputs.below(2) === 0 ? compressed(inner) : inner, isFirst);
+        if (inner.length > 0) input = envelope.wrap(inputs.below(2) === 0 ? compressed(inner) : inner, isFirst);
       }
-      const result = readStream(seal.reader(isFirst), input, pieceOf(input, inputs));
+      const result = readStream(envelope.reader(isFirst), input, pieceOf(input, inputs));
       this.counts.add(result.kind === 'error' ? result.code : 0, input);
     }
     return 16;

@@ -14,13 +14,13 @@ interface Made {
   readonly draft: StateDraft;
   /** The message, compressed. */
   readonly packed: Uint8Array;
-  /** The sealed answer, and the key with which it was sealed. */
+  /** The encoded answer, and the key with which it was encoded. */
   answer: Answer | undefined;
 }
 
 interface Answer {
   readonly key: Uint8Array | undefined;
-  /** The sealed bytes; undefined while sealing is in progress. */
+  /** The encoded bytes; undefined while encoding is in progress. */
   bytes: Uint8Array | undefined;
   readonly waiting: ((bytes: Uint8Array) => void)[];
 }
@@ -56,7 +56,7 @@ export class OwnState {
   }
 
   /**
-   * Passes our state to `done`, sealed as an answer. Everybody who gets the same state gets the same array. With
+   * Passes our state to `done`, encoded as an answer. Everybody who gets the same state gets the same array. With
    * encryption, the nonce is therefore reused. That is safe here, because the plaintext is the same too.
    */
   answer(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
@@ -66,14 +66,14 @@ export class OwnState {
         return;
       }
       const key = this.#engine.config.keyring?.primary;
-      if (made.answer?.key !== key || made.answer === undefined) made.answer = this.#seal(made.packed, key);
+      if (made.answer?.key !== key || made.answer === undefined) made.answer = this.#encode(made.packed, key);
       const write = (bytes: Uint8Array): void => this.#pace.next(() => done(bytes), bytes.length / TURN_BYTES);
       if (made.answer.bytes) write(made.answer.bytes);
       else made.answer.waiting.push(write);
     });
   }
 
-  #seal(packed: Uint8Array, key: Uint8Array | undefined): Answer {
+  #encode(packed: Uint8Array, key: Uint8Array | undefined): Answer {
     const answer: Answer = { key, bytes: undefined, waiting: [] };
     this.#pace.finish(this.#engine.sealStream(packed, false), (bytes) => {
       answer.bytes = bytes;

@@ -18,10 +18,10 @@ import { type Address, sameEndpoint } from '../util/address.ts';
 import { ByteReader } from '../util/byte-reader.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { RecentIds } from '../util/recent-ids.ts';
-import type { PacketSeal } from '../wire/packet.ts';
+import type { PacketEnvelope } from '../wire/packet.ts';
 import { CoreLink } from './link.ts';
 import { Neighbours, PAYLOAD_BYTES_MAX, PEER, placesOf } from './neighbours.ts';
-import { openPacket, sealPacket } from './packet.ts';
+import { openPacket, encodePacket } from './packet.ts';
 import { Search } from './search.ts';
 
 /** The number of core members to which a leaf attaches. */
@@ -118,7 +118,7 @@ export class LeafEngine {
     packetsRefused: 0,
     copies: 0,
   };
-  readonly #seal: PacketSeal;
+  readonly #envelope: PacketEnvelope;
   readonly #port: LeafPort;
   readonly #search: Search;
   readonly #timeout = new RetransmitTimeout();
@@ -152,9 +152,9 @@ export class LeafEngine {
   /** When the last answer to a heartbeat arrived. */
   #heardMs: number | undefined;
 
-  constructor(name: string, seeds: readonly Address[], seal: PacketSeal, port: LeafPort) {
+  constructor(name: string, seeds: readonly Address[], envelope: PacketEnvelope, port: LeafPort) {
     this.name = name;
-    this.#seal = seal;
+    this.#envelope = envelope;
     this.#port = port;
     this.#bootId = Math.floor(port.random() * 2 ** 32);
     this.#search = new Search(
@@ -254,7 +254,7 @@ export class LeafEngine {
     this.#nowMs = nowMs;
     this.stats.packetsReceived++;
     this.stats.bytesReceived += bytes.length;
-    const body = openPacket(this.#seal, bytes);
+    const body = openPacket(this.#envelope, bytes);
     if (body === undefined || !this.#open(nowMs, from, body)) this.stats.packetsRefused++;
   }
 
@@ -537,7 +537,7 @@ export class LeafEngine {
   }
 
   #send(to: Address, body: Uint8Array): void {
-    const bytes = sealPacket(this.#seal, body);
+    const bytes = encodePacket(this.#envelope, body);
     this.stats.packetsSent++;
     this.stats.bytesSent += bytes.length;
     this.#port.send(to, bytes);

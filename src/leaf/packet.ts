@@ -3,7 +3,7 @@ import { MESSAGE } from '../wire/constants.ts';
 import { readCompress } from '../wire/decode.ts';
 import { lzwDecompress } from '../wire/lzw.ts';
 import { MsgpackReader } from '../wire/msgpack.ts';
-import type { PacketSeal } from '../wire/packet.ts';
+import type { PacketEnvelope } from '../wire/packet.ts';
 
 /** A datagram of this layer has at most this many bytes without compression. */
 const PACKET_BYTES_MAX = 4096;
@@ -11,17 +11,17 @@ const PACKET_BYTES_MAX = 4096;
 let scratch: Uint8Array | undefined;
 
 /** Wraps `body` as a message of the layer `leaves`, and returns the datagram to send. */
-export function sealPacket(seal: PacketSeal, body: Uint8Array): Uint8Array {
+export function encodePacket(envelope: PacketEnvelope, body: Uint8Array): Uint8Array {
   const message = new Uint8Array(2 + body.length);
   message[0] = MESSAGE.layer;
   message[1] = LEAVES_LAYER;
   message.set(body, 2);
-  return seal.seal(message, false);
+  return envelope.encode(message, false);
 }
 
 /** Extracts the body of a `leaves` message from a datagram. Returns undefined if it contains anything else. */
-export function openPacket(seal: PacketSeal, bytes: Uint8Array): Uint8Array | undefined {
-  const opened = seal.open(bytes);
+export function openPacket(envelope: PacketEnvelope, bytes: Uint8Array): Uint8Array | undefined {
+  const opened = envelope.open(bytes);
   const message = typeof opened !== 'number' && opened[0] === MESSAGE.compress ? decompress(opened) : opened;
   if (message === undefined || typeof message === 'number') return undefined;
   return message[0] === MESSAGE.layer && message[1] === LEAVES_LAYER ? message.subarray(2) : undefined;

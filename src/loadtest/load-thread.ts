@@ -8,7 +8,7 @@ import type { EngineKernels } from '../kernels/contract.ts';
 import { broadcast } from '../layers/broadcast/index.ts';
 import { zones as zoneLayer } from '../layers/zones/index.ts';
 import { type EngineConfig, PROFILES } from '../protocol/base/config.ts';
-import { sealOptionsOf } from '../protocol/base/derived.ts';
+import { envelopeOptionsOf } from '../protocol/base/derived.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import { GossipEngine } from '../protocol/engine.ts';
 import { busyPauseMs } from '../protocol/fast/two-hop.ts';
@@ -18,7 +18,7 @@ import type { PacketHandlers } from '../transport/packet-socket.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { Prng } from '../util/prng.ts';
-import { addonSeal } from '../wire/addon-seal.ts';
+import { addonEnvelope } from '../wire/addon-envelope.ts';
 import { STATUS } from '../wire/constants.ts';
 import { systemNonces } from '../wire/crypto.ts';
 import { Keyring } from '../wire/keyring.ts';
@@ -149,7 +149,7 @@ export class LoadThread {
   #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
     this.#world ??= this.#makeWorld(kernels);
-    this.#sockets.shared?.useFastPath(index, kernels.table, addonSeal(sealOptionsOf(engine.config, kernels)));
+    this.#sockets.shared?.useFastPath(index, kernels.table, addonEnvelope(envelopeOptionsOf(engine.config, kernels)));
     return {
       index,
       pausedUntilMs: 0,

@@ -176,7 +176,7 @@ export class GossipEngine {
   /** @internal Handles a layer's message that has arrived on the link to `member`. Do not change `frame` afterwards. */
   handleLayerFrame(nowMs: number, member: string, from: Address, frame: Uint8Array): void {
     this.#advance(nowMs);
-    const message = openLayerFrame(frame, this.#parts.streamSeal.options);
+    const message = openLayerFrame(frame, this.#parts.streamEnvelope.options);
     const isOwn = message === frame && frame.length >= 0.9 * frame.buffer.byteLength;
     if (typeof message === 'number') this.noteStreamError(-message, from);
     else this.#parts.layers.receive(nowMs, this.#parts.members.find(bytesOf(member)), message, true, undefined, isOwn);
@@ -367,12 +367,12 @@ export class GossipEngine {
 
   /** Compresses a message for sealStream(). Returns a job when this is too much work for one turn. */
   packStream(message: Uint8Array): Uint8Array | PackJob {
-    return this.#parts.streamSeal.packJob(message) ?? this.#parts.streamSeal.pack(message);
+    return this.#parts.streamEnvelope.packJob(message) ?? this.#parts.streamEnvelope.pack(message);
   }
 
-  /** Seals a message from packStream(): returns the bytes to write. `isRequest` is false for answers. */
+  /** Encodes a message from packStream(): returns the bytes to write. `isRequest` is false for answers. */
   sealStream(packed: Uint8Array, isRequest: boolean): SlicedTask<Uint8Array> {
-    return this.#parts.streamSeal.wrapInTurns(packed, isRequest);
+    return this.#parts.streamEnvelope.wrapInTurns(packed, isRequest);
   }
 
   /** The time of the next handleTimeout(). */
@@ -540,7 +540,7 @@ export class GossipEngine {
 
   /** Creates a reader for one stream. `isAcceptor` is true if the other side opened the stream, false if we did. */
   streamReader(isAcceptor: boolean): StreamReader {
-    return this.#parts.streamSeal.reader(isAcceptor);
+    return this.#parts.streamEnvelope.reader(isAcceptor);
   }
 
   /** Counts bytes of a stream that we have opened to this address. */
@@ -570,8 +570,8 @@ export class GossipEngine {
     const answer = yield* this.#parts.acceptor.handle(nowMs, from, message, mayDefer, local);
     if (answer === undefined) return { bytes: NO_BYTES, more: false };
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };
-    const { streamSeal } = this.#parts;
-    const bytes = yield* streamSeal.wrapInTurns(streamSeal.pack(answer), false);
+    const { streamEnvelope } = this.#parts;
+    const bytes = yield* streamEnvelope.wrapInTurns(streamEnvelope.pack(answer), false);
     if (this.#parts.self.isFast && ackSeqNo(answer) === HEARTBEAT) return { bytes, more: false, isWatch: true };
     return { bytes, more: answer[0] === MESSAGE.sync };
   }

@@ -2,7 +2,7 @@ import type { PacketCodec } from '../kernels/contract.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
 import { decodeDigests, STATE_DIGEST_AT } from '../wire/digests.ts';
-import type { PacketSeal } from '../wire/packet.ts';
+import type { PacketEnvelope } from '../wire/packet.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
 import { HEARTBEAT, type Sequences } from './base/sequences.ts';
 import { countReject } from './base/stats.ts';
@@ -33,7 +33,7 @@ import { SenderTags } from './table/sender-tags.ts';
 
 export interface InboxParts {
   readonly context: Context;
-  readonly seal: PacketSeal;
+  readonly envelope: PacketEnvelope;
   readonly gate: Gate;
   readonly membership: Membership;
   readonly fastMerged: FastMergedChanges;
@@ -100,7 +100,7 @@ export class Inbox {
     const { codec } = kernels;
     if (this.#count === codec.packetCapacity || this.#top + bytes.length > codec.inboxBytes)
       this.#hasApplied = this.flush(nowMs);
-    const plain = this.#parts.gate.accepts(from) ? (content ?? this.#parts.seal.open(bytes)) : undefined;
+    const plain = this.#parts.gate.accepts(from) ? (content ?? this.#parts.envelope.open(bytes)) : undefined;
     const isPing = typeof plain === 'object' && plain[0] === MESSAGE.ping;
     if (isPing && this.#parts.ring.heartbeats.offload?.renew(nowMs, from, bytes, plain)) return;
     stats.packetsReceived++;
@@ -177,7 +177,7 @@ export class Inbox {
     for (let packet = start; packet < end; packet++) {
       const result = packetResult(codec, packet);
       if (result < 0) {
-        const isEncrypted = this.#parts.seal.mayBeEncrypted(packetBytes(codec, packet));
+        const isEncrypted = this.#parts.envelope.mayBeEncrypted(packetBytes(codec, packet));
         this.#reject(isEncrypted ? REJECT.decryptFailed : result, this.#froms[packet] as Address);
         continue;
       }

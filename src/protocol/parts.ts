@@ -3,12 +3,12 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
-import { PacketSeal } from '../wire/packet.ts';
+import { PacketEnvelope } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
-import { StreamSeal } from '../wire/stream.ts';
+import { StreamEnvelope } from '../wire/stream.ts';
 import { Awareness } from './base/awareness.ts';
 import type { EngineConfig } from './base/config.ts';
-import { mixedSeed, sealOptionsOf } from './base/derived.ts';
+import { mixedSeed, envelopeOptionsOf } from './base/derived.ts';
 import { Reachability } from './base/reachability.ts';
 import { Self } from './base/self.ts';
 import { Sequences } from './base/sequences.ts';
@@ -127,14 +127,14 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     noteMemberChanges: (slots, change) => layers.noteChanges(slots, change),
   };
   const pauses = new Pauses(context);
-  const sealOptions = sealOptionsOf(config, kernels);
-  const packetSeal = new PacketSeal(sealOptions);
-  const streamSeal = new StreamSeal(sealOptions);
-  const overheadBytes = (): number => packetSeal.overheadBytes;
+  const envelopeOptions = envelopeOptionsOf(config, kernels);
+  const packetEnvelope = new PacketEnvelope(envelopeOptions);
+  const streamEnvelope = new StreamEnvelope(envelopeOptions);
+  const overheadBytes = (): number => packetEnvelope.overheadBytes;
 
   const sequences = new Sequences(context.prng);
   const queue = new UpdateQueue(context, (token) => commands.onFinished(token));
-  const outbox = new Outbox(context, packetSeal, queue);
+  const outbox = new Outbox(context, packetEnvelope, queue);
   const direct = new DirectUpdates(context, outbox);
   const gate = new Gate(context, direct);
   const onLeader = (slot: number): void => allowFastPath(table, gate.fastPathBits(slot));
@@ -154,9 +154,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const ticks: GossipTicks = new GossipTicks(context, queue, outbox, urgent);
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates);
-  const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
+  const rumors = new Rumors(context, queue, ticks, () => packetEnvelope.gossipOverheadBytes);
   const membership = new Membership(context, queue, updates, direct, urgent, events);
-  const streams = new Streams(context, streamSeal);
+  const streams = new Streams(context, streamEnvelope);
   const port: PingPort = {
     context,
     outbox,
@@ -268,7 +268,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     context,
     fastMerged,
     validation,
-    seal: packetSeal,
+    envelope: packetEnvelope,
     gate,
     membership,
     direct,
@@ -327,7 +327,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     scope,
     self,
     stats,
-    streamSeal,
+    streamEnvelope,
     ticks,
     watchTargets,
     zoneUpdates,

@@ -55,7 +55,7 @@ export class BatchedSocket implements PacketSocket {
   readonly #passPackets: number;
   #socket: NativeUdpSocket | undefined;
   #heartbeats: Heartbeats | undefined;
-  #hasSeal = false;
+  #hasEnvelope = false;
   #stopFollowingKeys: (() => void) | undefined;
   #isAlarmPlanned = false;
   #ring: Ring | undefined;
@@ -128,8 +128,8 @@ export class BatchedSocket implements PacketSocket {
   useFastPath(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
     if (handle === undefined) return;
     this.#socket?.useTable(row, handle);
-    if (this.#hasSeal) return;
-    this.#hasSeal = true;
+    if (this.#hasEnvelope) return;
+    this.#hasEnvelope = true;
     this.#stopFollowingKeys = followSeal((cipher, header, label, nonces) => {
       lend(nonces.buffer as ArrayBuffer);
       this.#socket?.useSeal(cipher, header, label, nonces);

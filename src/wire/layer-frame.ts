@@ -1,6 +1,6 @@
 import { REJECT } from './constants.ts';
 import { lzwCompress, lzwDecompress } from './lzw.ts';
-import type { SealOptions } from './packet.ts';
+import type { EnvelopeOptions } from './packet.ts';
 import { LARGE_BYTES } from './stream-job.ts';
 
 /**
@@ -14,7 +14,7 @@ const COMPRESSED = 0xff;
  */
 export const LAYER_FRAME_BYTES_MAX = 1024 * 1024;
 
-type Options = Pick<SealOptions, 'compression' | 'compress' | 'decompress'>;
+type Options = Pick<EnvelopeOptions, 'compression' | 'compress' | 'decompress'>;
 
 /** A scratch buffer. All engines of a thread share it, because only one of them runs at a time. */
 let scratch: Uint8Array | undefined;

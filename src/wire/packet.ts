@@ -19,7 +19,7 @@ import type { skipStructs } from './stream-body.ts';
 export type CompressFunction = (source: Uint8Array, out: Uint8Array) => number;
 
 /** The settings for wrapping a message (label, encryption, compression). Packets and streams share them. */
-export interface SealOptions {
+export interface EnvelopeOptions {
   /** Encryption is on while the ring holds a key. The ring may change at any time. */
   readonly keyring: Keyring | undefined;
   /** The configured label, empty for none (from labelBytes). */
@@ -57,7 +57,7 @@ const UNCOMPRESSED: ReadonlySet<number | undefined> = new Set([
 ]);
 const POOL_BYTES = 65536;
 
-/** Memory for sealing. All engines of a thread share it, because one of them seals at a time. */
+/** Memory for encoding. All engines of a thread share it, because one of them encodes at a time. */
 let pool = new Uint8Array(POOL_BYTES);
 let poolTop = 0;
 let plainMemory = new Uint8Array(4096);
@@ -67,13 +67,13 @@ let lzwMemory = new Uint8Array(4096);
  * The outer layers of a packet (protocol §5.1): compression, CRC, encryption and label when sending (§5.3);
  * label and encryption when receiving (§5.4 steps 2, 3). The rest of receiving belongs to the codec kernel.
  */
-export class PacketSeal {
-  readonly #options: SealOptions;
+export class PacketEnvelope {
+  readonly #options: EnvelopeOptions;
   readonly #labelHeader: Uint8Array;
   readonly #version: EncryptionVersion;
   readonly #compress: CompressFunction;
 
-  constructor(options: SealOptions) {
+  constructor(options: EnvelopeOptions) {
     this.#options = options;
     this.#labelHeader = labelHeader(options.label);
     this.#version = encryptionVersion(options.protocolVersion);
@@ -125,7 +125,7 @@ export class PacketSeal {
    * is at least 5. Returns `message` itself when no wrapping applies. Otherwise the returned bytes are never
    * overwritten, so the caller may keep them.
    */
-  seal(message: Uint8Array, crc: boolean): Uint8Array {
+  encode(message: Uint8Array, crc: boolean): Uint8Array {
     const key = this.#key();
     const inner = this.#options.compression ? this.#compressed(message) : message;
     const header = this.#labelHeader;

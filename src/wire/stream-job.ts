@@ -5,7 +5,7 @@ import { readCompress } from './decode.ts';
 import { lzwBound, lzwCompress, lzwDecompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
 import { MsgpackReader } from './msgpack.ts';
-import type { SealOptions } from './packet.ts';
+import type { EnvelopeOptions } from './packet.ts';
 import { BodyScan, isStreamType } from './stream-body.ts';
 import type { StreamLimits } from './stream-limits.ts';
 
@@ -44,7 +44,7 @@ export type OpenOutcome =
   | { readonly code: number; readonly text: string; readonly answered: boolean };
 
 /** The compression and parsing functions that a job uses. The defaults are those of lzw.ts and stream-body.ts. */
-export type Coders = Pick<SealOptions, 'compress' | 'decompress' | 'skipStructs'>;
+export type Coders = Pick<EnvelopeOptions, 'compress' | 'decompress' | 'skipStructs'>;
 
 /** The coders of a codec kernel. */
 export function codersOf(codec: Required<Coders>): Coders {

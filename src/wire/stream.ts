@@ -4,7 +4,7 @@ import { MESSAGE, REJECT, type RejectCode } from './constants.ts';
 import { encryptedBytes, encryptInTurns, encryptionVersion } from './crypto.ts';
 import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
 import { encodeError } from './messages.ts';
-import type { SealOptions } from './packet.ts';
+import type { EnvelopeOptions } from './packet.ts';
 import { Pieces } from './pieces.ts';
 import { BodyScan, isStreamType } from './stream-body.ts';
 import {
@@ -42,11 +42,11 @@ const NONE: Uint8Array = new Uint8Array(0);
  * Wraps messages for a stream. It also creates the StreamReaders, because a reader needs this object to wrap the error
  * messages that it sends back.
  */
-export class StreamSeal {
-  readonly options: SealOptions;
+export class StreamEnvelope {
+  readonly options: EnvelopeOptions;
   readonly #labelHeader: Uint8Array;
 
-  constructor(options: SealOptions) {
+  constructor(options: EnvelopeOptions) {
     this.options = options;
     this.#labelHeader = labelHeader(options.label);
   }
@@ -157,7 +157,7 @@ const PHASE = { label: 0, type: 1, frame: 2, compressed: 3, body: 4 } as const;
  * this.
  */
 export class StreamReader {
-  readonly #seal: StreamSeal;
+  readonly #streamEnvelope: StreamEnvelope;
   readonly #acceptor: boolean;
   readonly #limits: StreamLimits;
   #phase: number;
@@ -172,8 +172,8 @@ export class StreamReader {
   #deferred: OpenJob | undefined;
   #result: StreamResult | undefined;
 
-  constructor(seal: StreamSeal, acceptor: boolean, limits: StreamLimits = STREAM_LIMITS) {
-    this.#seal = seal;
+  constructor(streamEnvelope: StreamEnvelope, acceptor: boolean, limits: StreamLimits = STREAM_LIMITS) {
+    this.#streamEnvelope = streamEnvelope;
     this.#acceptor = acceptor;
     this.#limits = limits;
     this.#phase = acceptor ? PHASE.label : PHASE.type;
@@ -278,7 +278,7 @@ export class StreamReader {
     const seen = this.#bytes.subarray(0, this.#end);
     if (seen[0] === MESSAGE.label && seen[1] !== 0 && (this.#end < 2 || this.#end < 2 + (seen[1] as number)))
       return undefined;
-    const at = checkLabel(seen, labelHeaderBytes(seen), this.#seal.options);
+    const at = checkLabel(seen, labelHeaderBytes(seen), this.#streamEnvelope.options);
     if (at < 0) {
       const malformed = at === -REJECT.labelMalformed;
       return this.#fail(-at, malformed ? 'label header cannot be read' : 'label is not ours', false);
@@ -291,7 +291,7 @@ export class StreamReader {
   #readType(): StreamError | undefined {
     if (this.#at >= this.#end) return undefined;
     const type = this.#bytes[this.#at] as number;
-    const { keyring, verifyIncoming } = this.#seal.options;
+    const { keyring, verifyIncoming } = this.#streamEnvelope.options;
     const encryption = keyring !== undefined && keyring.size > 0;
     if (type === MESSAGE.encrypt) {
       if (!encryption) {
@@ -305,7 +305,7 @@ export class StreamReader {
     }
     if (type !== MESSAGE.compress && !isStreamType(type, this.#acceptor)) return this.#unknown(type);
     this.#phase = type === MESSAGE.compress ? PHASE.compressed : PHASE.body;
-    this.#scan = new BodyScan(type, this.#at + 1, this.#limits, this.#seal.options.skipStructs);
+    this.#scan = new BodyScan(type, this.#at + 1, this.#limits, this.#streamEnvelope.options.skipStructs);
     return undefined;
   }
 
@@ -317,7 +317,7 @@ export class StreamReader {
     if (length > this.#limits.frameBytes) {
       return this.#fail(REJECT.oversized, `remote node state is larger than limit (${length})`, true);
     }
-    const { keyring, label } = this.#seal.options;
+    const { keyring, label } = this.#streamEnvelope.options;
     const aad = concatBytes([this.#bytes.subarray(this.#at, bodyAt), label]);
     this.#envelope = { pieces: new Pieces(length), keys: keyring?.keys ?? [], aad };
     const rest = this.#bytes.subarray(bodyAt, this.#end);
@@ -350,8 +350,8 @@ export class StreamReader {
   }
 
   #open(job: OpenJob): StreamResult | OpenJob {
-    if (!this.#mayDefer) return this.#outcome(open(job, this.#seal.options));
-    const outcome = openIfSmall(job, this.#seal.options);
+    if (!this.#mayDefer) return this.#outcome(open(job, this.#streamEnvelope.options));
+    const outcome = openIfSmall(job, this.#streamEnvelope.options);
     return outcome ? this.#outcome(outcome) : job;
   }
 
@@ -366,7 +366,7 @@ export class StreamReader {
   }
 
   #fail(code: number, text: string, answered: boolean): StreamError {
-    const answer = answered && this.#acceptor ? this.#seal.wrap(errorMessage(text), false) : NONE;
+    const answer = answered && this.#acceptor ? this.#streamEnvelope.wrap(errorMessage(text), false) : NONE;
     return { kind: 'error', code: code as RejectCode, text, answer };
   }
 }

@@ -11,10 +11,10 @@ import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { HearsayError } from '../../src/util/errors.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { FakeTransport } from '../helpers/fake-transport.ts';
 import { aliveBytes } from '../helpers/messages.ts';
-import { sealOptions } from '../wire/seal-options.ts';
+import { envelopeOptions } from '../wire/envelope-options.ts';
 
 const SELF = parseAddress('127.0.0.1:7946');
 
@@ -191,7 +191,7 @@ describe('the host of an engine', () => {
   it('a warning says from where packets with unknown keys come', async () => {
     useVirtualTime();
     const key = new Uint8Array(16).fill(1);
-    const seal = new PacketSeal(sealOptions({ keys: [key] }));
+    const envelope = new PacketEnvelope(envelopeOptions({ keys: [key] }));
     const heard = async (options: ClusterOptions, packet: Uint8Array): Promise<string[]> => {
       const lines: string[] = [];
       const { made, transport } = host(options, { log: (_, __, message, code) => code && lines.push(message) });
@@ -205,13 +205,13 @@ describe('the host of an engine', () => {
     const plain = alive('x', 2);
     const ignored = 'a node at 10.0.0.2 is ignored: ';
     const advice = 'All nodes of a cluster need the same `keys`.';
-    expect(await heard({}, seal.seal(plain, false))).toEqual([
+    expect(await heard({}, envelope.encode(plain, false))).toEqual([
       `${ignored}it encrypts, and this node has no \`keys\`. ${advice}`,
     ]);
     expect(await heard({ keys: [key] }, plain)).toEqual([
       `${ignored}it does not encrypt, and this node does. ${advice}`,
     ]);
-    expect(await heard({ keys: [new Uint8Array(16)] }, seal.seal(plain, false))).toEqual([
+    expect(await heard({ keys: [new Uint8Array(16)] }, envelope.encode(plain, false))).toEqual([
       `${ignored}its \`keys\` differ from those of this node. ${advice}`,
     ]);
   });

@@ -8,12 +8,12 @@ import {
   parseLeafMessage,
 } from '../../src/layers/leaves/message.ts';
 import { LeafEngine, type LeafEvent } from '../../src/leaf/engine.ts';
-import { openPacket, sealPacket } from '../../src/leaf/packet.ts';
+import { openPacket, encodePacket } from '../../src/leaf/packet.ts';
 import type { Address } from '../../src/util/address.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
-import { sealOptions } from '../wire/seal-options.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
+import { envelopeOptions } from '../wire/envelope-options.ts';
 
-const SEAL = new PacketSeal(sealOptions({ compression: true }));
+const ENVELOPE = new PacketEnvelope(envelopeOptions({ compression: true }));
 
 function at(host: number): Address {
   return { ip: Uint8Array.of(10, 0, 0, host), port: 7946 };
@@ -28,10 +28,10 @@ class Stage {
   readonly engine: LeafEngine;
 
   constructor(...seeds: readonly number[]) {
-    this.engine = new LeafEngine('leaf', seeds.map(at), SEAL, {
+    this.engine = new LeafEngine('leaf', seeds.map(at), ENVELOPE, {
       random: () => 0.5,
       send: (to, bytes) => {
-        const body = openPacket(SEAL, bytes) as Uint8Array;
+        const body = openPacket(ENVELOPE, bytes) as Uint8Array;
         if (body[0] === LEAF_MESSAGE.hello) this.awayMs = parseLeafMessage(body)?.word(2) ?? 0;
         this.#sent.push({ host: to.ip[3] as number, body });
       },
@@ -55,7 +55,7 @@ class Stage {
   }
 
   say(host: number, kind: number, number: number, words: readonly number[] = [], bytes?: Uint8Array): string[] {
-    this.engine.receive(this.nowMs, at(host), sealPacket(SEAL, encodeLeafMessage(kind, number, words, bytes)));
+    this.engine.receive(this.nowMs, at(host), encodePacket(ENVELOPE, encodeLeafMessage(kind, number, words, bytes)));
     return this.sent();
   }
 

@@ -10,12 +10,12 @@ import { StateDraft } from '../../src/protocol/sync/state-draft.ts';
 import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { COPIED_BYTES_MAX, concatBytes } from '../../src/util/bytes.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
-import { StreamSeal } from '../../src/wire/stream.ts';
+import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { copiedBy } from '../helpers/copies.ts';
 import { Group, single, type TestNode } from '../helpers/pair.ts';
 import { encoded } from '../wire/encode.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
-import { sealOptions } from '../wire/seal-options.ts';
+import { envelopeOptions } from '../wire/envelope-options.ts';
 
 const QUIET = { gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 const FROM = { ip: Uint8Array.of(10, 0, 0, 99), port: 40000 };
@@ -28,14 +28,14 @@ const TURN_BYTES_MAX = 1.1 * COPIED_BYTES_MAX;
 
 const isSame = (a: Uint8Array | undefined, b: Uint8Array): boolean => a !== undefined && Buffer.compare(a, b) === 0;
 
-function read(seal: StreamSeal, wire: Uint8Array): Uint8Array | undefined {
-  const result = seal.reader(true).push(wire);
+function read(envelope: StreamEnvelope, wire: Uint8Array): Uint8Array | undefined {
+  const result = envelope.reader(true).push(wire);
   return result !== 'more' && result.kind === 'message' ? result.message : undefined;
 }
 
 describe('a long message', () => {
   it('is not copied again while its chunks arrive', () => {
-    const reader = new StreamSeal(sealOptions({})).reader(true);
+    const reader = new StreamEnvelope(envelopeOptions({})).reader(true);
     let result: ReturnType<typeof reader.push> | undefined;
     for (let at = 0; at < LETTER.length; at += 65_536) {
       const copied = copiedBy(() => {
@@ -54,12 +54,12 @@ describe('a long message', () => {
   });
 
   it.each([
-    ['a label', sealOptions({ label: 'pool' })],
-    ['a key', sealOptions({ keys: [KEY] })],
-    ['a key and padding', sealOptions({ keys: [KEY], protocolVersion: 1 })],
+    ['a label', envelopeOptions({ label: 'pool' })],
+    ['a key', envelopeOptions({ keys: [KEY] })],
+    ['a key and padding', envelopeOptions({ keys: [KEY], protocolVersion: 1 })],
   ])('gets %s in several turns', (_, options) => {
-    const seal = new StreamSeal(options);
-    const work = seal.wrapInTurns(LETTER, true);
+    const envelope = new StreamEnvelope(options);
+    const work = envelope.wrapInTurns(LETTER, true);
     let wire: Uint8Array | undefined;
     while (wire === undefined) {
       const copied = copiedBy(() => {
@@ -67,7 +67,7 @@ describe('a long message', () => {
       });
       expect(copied).toBeLessThan(TURN_BYTES_MAX);
     }
-    expect(isSame(read(seal, wire), LETTER)).toBe(true);
+    expect(isSame(read(envelope, wire), LETTER)).toBe(true);
   });
 
   it('is put together from the parts of a broadcast while they arrive, in any order', () => {
@@ -161,8 +161,8 @@ describe('a table of members with long, random metadata', () => {
       false,
     ).finish();
     expect(state.length).toBeGreaterThan(10 * 1048576);
-    const seal = new StreamSeal(sealOptions({ keys: [KEY], compression: true }));
-    expect(isSame(read(seal, seal.wrap(state, true)), state)).toBe(true);
+    const envelope = new StreamEnvelope(envelopeOptions({ keys: [KEY], compression: true }));
+    expect(isSame(read(envelope, envelope.wrap(state, true)), state)).toBe(true);
   });
 
   it('is hashed for a delta push-pull in short steps', () => {

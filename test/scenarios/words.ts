@@ -4,11 +4,11 @@ import { textOf } from '../../src/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message, readNodeState } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { text } from '../helpers/pair.ts';
 import { openPacket } from '../wire/open-packet.ts';
-import { sealOptions } from '../wire/seal-options.ts';
+import { envelopeOptions } from '../wire/envelope-options.ts';
 
 export interface Said {
   readonly kind: 'probes' | 'news' | 'streams';
@@ -17,12 +17,12 @@ export interface Said {
   readonly ping?: { readonly seqNo: number; readonly isAnswer: boolean };
 }
 
-const SEAL = new PacketSeal(sealOptions({}));
+const ENVELOPE = new PacketEnvelope(envelopeOptions({}));
 const STATUS_NAMES = Object.keys(STATUS);
 
 /** The messages of a datagram: "ping 5", "suspect c 1 (says a)". */
 export function packetWords(datagram: Uint8Array): Said[] {
-  const opened = openPacket(SEAL, datagram);
+  const opened = openPacket(ENVELOPE, datagram);
   if (typeof opened === 'number') throw new Error(`a packet cannot be read: ${opened}`);
   return opened.messages.map(messageWords);
 }

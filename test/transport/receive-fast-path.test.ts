@@ -6,20 +6,20 @@ import { chooseBackend } from '../../src/kernels/backend.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import { zones } from '../../src/layers/zones/index.ts';
 import { PROFILES } from '../../src/protocol/base/config.ts';
-import { sealOptionsOf } from '../../src/protocol/base/derived.ts';
+import { envelopeOptionsOf } from '../../src/protocol/base/derived.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { HeartbeatTable, ONE_ROW } from '../../src/transport/heartbeat-table.ts';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
-import { addonSeal } from '../../src/wire/addon-seal.ts';
+import { addonEnvelope } from '../../src/wire/addon-envelope.ts';
 import { EVIDENCE, EXT, MESSAGE, REPAIR_BIT } from '../../src/wire/constants.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { encodeDigests } from '../../src/wire/digests.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodePing, pingSource } from '../../src/wire/messages.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
 import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
@@ -59,7 +59,7 @@ function makeEngine(backendName, key, label, more) {
     heartbeats: heartbeatTable.keeper(0),
   };
   const engine = new GossipEngine(PROFILES.fast({ ...settings, ...more }), kernels);
-  const options = sealOptionsOf(engine.config, kernels);
+  const options = envelopeOptionsOf(engine.config, kernels);
   const seen = { events: [], answers: [] };
   const drain = () => {
     for (let sent = engine.pollTransmit(); sent; sent = engine.pollTransmit()) seen.answers.push(sent.bytes.slice());
@@ -67,7 +67,7 @@ function makeEngine(backendName, key, label, more) {
       seen.events.push(`${event.type} ${event.member?.name}`);
   };
   engine.start(0);
-  return { engine, kernels, keyring, heartbeatTable, options, seal: new PacketSeal(options), seen, drain };
+  return { engine, kernels, keyring, heartbeatTable, options, envelope: new PacketEnvelope(options), seen, drain };
 }
 
 async function socketAt(ip, port) {
@@ -95,15 +95,15 @@ async function setUp(key, label, members, { hasZones = false, ...settings } = {}
   const socket = new BatchedSocket({ ip: LOCALHOST, port: 0 }, handlers, nativeUdp());
   const { port } = await socket.open();
   socket.keepHeartbeats({ board: native.heartbeatTable, now: () => 0, alarm() {} });
-  socket.useFastPath(0, native.kernels.table, addonSeal(native.options));
+  socket.useFastPath(0, native.kernels.table, addonEnvelope(native.options));
   onTestFinished(() => socket.close());
   const other = await socketAt(LOCALHOST, 0);
   other.socket.on('message', (bytes) => native.seen.answers.push(bytes));
   const peer = other.address;
   const all = Array.from({ length: members }, (_, i) => member(i, hasZones ? inZone(zoneOf(i)) : {}));
   const leader = aliveBytes(PEER, LOCALHOST, { ...FAST, ...(hasZones && inZone('here')), port: peer.port });
-  for (const { engine, kernels, seal, drain, seen } of [native, twin, filtering]) {
-    engine.handlePacket(0, SELF, seal.seal(compound(leader, ...all), true));
+  for (const { engine, kernels, envelope, drain, seen } of [native, twin, filtering]) {
+    engine.handlePacket(0, SELF, envelope.encode(compound(leader, ...all), true));
     engine.tableWritten(0);
     // While updates wait for gossip, the engine answers pings itself.
     for (let nameId = 1; nameId <= members + 2; nameId++) kernels.queue.invalidate(nameId);
@@ -138,11 +138,11 @@ async function setUp(key, label, members, { hasZones = false, ...settings } = {}
 
 const rejectedBy = ({ engine }) => Object.values(engine.stats.rejected).reduce((sum, count) => sum + count);
 
-const stateOf = ({ engine, seal, seen }) => ({
+const stateOf = ({ engine, envelope, seen }) => ({
   members: engine.members(),
   stats: engine.stats,
   events: seen.events,
-  answers: seen.answers.map((bytes) => toHex(seal.open(bytes))),
+  answers: seen.answers.map((bytes) => toHex(envelope.open(bytes))),
 });
 
 /**
@@ -176,7 +176,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     /** The updates that the socket has merged, by the zone of their subject. */
     const merged = { here: 0, there: 0 };
     const prng = new Prng(key.length + label.length);
-    let last = twin.seal.seal(ping(1), false);
+    let last = twin.envelope.encode(ping(1), false);
     for (let step = 0; step < 250; step++) {
       const i = prng.below(14);
       const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
@@ -190,7 +190,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
         options.hasZones ? alive : fromPeer(alive),
         prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, PEER) : deadBytes(`m${i}`, incarnation, PEER),
       ][prng.below(prng.below(4) === 0 ? 4 : 3)];
-      const datagram = twin.seal.seal(message, message[0] !== MESSAGE.ping).slice();
+      const datagram = twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice();
       const harm = prng.below(12);
       if (harm === 0) datagram[prng.below(datagram.length)] ^= 1 << prng.below(8);
       last = harm === 1 ? datagram.subarray(0, 1 + prng.below(datagram.length)) : harm === 2 ? last : datagram;
@@ -225,7 +225,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     native.seen.events.length = twin.seen.events.length = filtering.seen.events.length = 0;
     for (const [what, message, outcome, from] of steps) {
       const { refusedByCidr } = native.engine.stats;
-      const isFinished = await send(twin.seal.seal(message, message[0] !== MESSAGE.ping).slice(), from);
+      const isFinished = await send(twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice(), from);
       const isRefused = native.engine.stats.refusedByCidr > refusedByCidr;
       expect(isFinished ? 'finished' : isRefused ? 'refused' : 'passed on', what).toBe(outcome);
       expectSameBytes(native, twin);
@@ -238,7 +238,7 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
 
   it('draws the nonces of its acks from the source of the engine', async () => {
     const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
-    for (let seqNo = 1; seqNo <= 4; seqNo++) await send(twin.seal.seal(ping(seqNo), seqNo === 3));
+    for (let seqNo = 1; seqNo <= 4; seqNo++) await send(twin.envelope.encode(ping(seqNo), seqNo === 3));
     // The first ping verifies its sender, and the third has a CRC.
     expect(counts.passedOn).toBe(2);
     const nonces = native.seen.answers.map((bytes) => BigInt(`0x${toHex(bytes.subarray(1, 13))}`));
@@ -254,18 +254,18 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     for (const seqNo of [1, 2]) await send(ping(seqNo));
     onBoth((keyring) => keyring.add(KEY));
     await send(ping(3));
-    const old = twin.seal.seal(ping(4), false);
+    const old = twin.envelope.encode(ping(4), false);
     await send(old);
     onBoth((keyring) => [keyring.add(next), keyring.use(next), keyring.remove(KEY)]);
     await send(old);
-    await send(twin.seal.seal(ping(5), false));
+    await send(twin.envelope.encode(ping(5), false));
     expect([native.seen.answers.length, rejectedBy(native), counts.passedOn]).toEqual([4, 2, 3]);
-    expect(native.seal.open(native.seen.answers[3])).toEqual(twin.seal.open(twin.seen.answers[3]));
+    expect(native.envelope.open(native.seen.answers[3])).toEqual(twin.envelope.open(twin.seen.answers[3]));
   });
 
   it('takes a heartbeat with a new digest, and lets the engine repair a difference', async () => {
     const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
-    const heartbeat = (members) => twin.seal.seal(ping(0, encodeDigests({ members, checksums: new Map() })), false);
+    const heartbeat = (members) => twin.envelope.encode(ping(0, encodeDigests({ members, checksums: new Map() })), false);
     for (const digest of [1, 2, 3]) await send(heartbeat(digest));
     expect([counts.passedOn, native.engine.stats.ringBeatsReceived]).toEqual([1, 3]);
     expect(stateOf(native)).toEqual(stateOf(twin));
@@ -275,8 +275,8 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
 
 it.runIf(nativeUdp())('the engine does not decrypt again what the socket passes on', async () => {
   const { native, twin, send } = await setUp(KEY, 'label', 3);
-  const open = vi.spyOn(PacketSeal.prototype, 'open');
-  for (const text of ['one', 'two', 'two']) await send(twin.seal.seal(userBytes(text), true));
+  const open = vi.spyOn(PacketEnvelope.prototype, 'open');
+  for (const text of ['one', 'two', 'two']) await send(twin.envelope.encode(userBytes(text), true));
   // Those of the two engines that have no socket.
   expect(open).toHaveBeenCalledTimes(2 * 3);
   expect(native.engine.stats.userMessagesReceived).toBe(3);

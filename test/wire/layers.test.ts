@@ -17,7 +17,7 @@ import { checkLabel, labelBytes, labelHeader, labelHeaderBytes } from '../../src
 import { vectors } from '../helpers/files.ts';
 import { decodeCompound } from './decode-compound.ts';
 import { encoded } from './encode.ts';
-import { fixedNonce } from './seal-options.ts';
+import { fixedNonce } from './envelope-options.ts';
 import type { CompoundCase } from './vector-types.ts';
 
 interface LabelCase {

@@ -2,7 +2,7 @@ import { MESSAGE, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
 import { crc32 } from '../../src/wire/crc.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
 import { lzwDecompress } from '../../src/wire/lzw.ts';
-import type { PacketSeal } from '../../src/wire/packet.ts';
+import type { PacketEnvelope } from '../../src/wire/packet.ts';
 import { decodeCompound } from './decode-compound.ts';
 
 /** The parts of a packet as objects, for tests. The codec kernel does the same in an arena. */
@@ -14,8 +14,8 @@ export interface OpenedPacket {
 }
 
 /** Removes all layers of a datagram (protocol §5.4). Returns -REJECT if one of them cannot be read. */
-export function openPacket(seal: PacketSeal, datagram: Uint8Array): OpenedPacket | number {
-  const plain = seal.open(datagram);
+export function openPacket(envelope: PacketEnvelope, datagram: Uint8Array): OpenedPacket | number {
+  const plain = envelope.open(datagram);
   if (typeof plain === 'number') return plain;
   const crc = plain.length >= 5 && plain[0] === MESSAGE.hasCrc;
   if (crc && crc32(plain, 5) !== new DataView(plain.buffer, plain.byteOffset).getUint32(1)) return -REJECT.crcMismatch;

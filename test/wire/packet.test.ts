@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { bytesEqual, fromHex, toHex } from '../../src/util/bytes.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { vectors } from '../helpers/files.ts';
 import { encodeMessage } from './encode.ts';
 import { openPacket } from './open-packet.ts';
-import { fixedNonce, sealOptions } from './seal-options.ts';
+import { fixedNonce, envelopeOptions } from './envelope-options.ts';
 import type { LayerCase } from './vector-types.ts';
 
 const cases = vectors<{ cases: LayerCase[] }>('packet-layers').cases.map((row) => ({
@@ -26,12 +26,12 @@ const KEY = fromHex('101112131415161718191a1b1c1d1e1f');
 const OTHER = fromHex('202122232425262728292a2b2c2d2e2f');
 const PING = fromHex('0082a44e6f6465a5627261766fa55365714e6f2a');
 
-describe('packet seal', () => {
+describe('packet envelope', () => {
   it.each(cases)(
-    'a packet is sealed and opened as by memberlist: $title',
+    'a packet is encoded and opened as by memberlist: $title',
     ({ compression, crc, encryption_version, key, nonce, label, packet, payload }) => {
-      const seal = new PacketSeal(
-        sealOptions({
+      const envelope = new PacketEnvelope(
+        envelopeOptions({
           compression,
           label,
           protocolVersion: encryption_version === 0 ? 1 : 2,
@@ -39,8 +39,8 @@ describe('packet seal', () => {
         }),
       );
       const message = fromHex(payload);
-      expect(toHex(seal.seal(message, crc))).toBe(packet);
-      const opened = openPacket(seal, fromHex(packet));
+      expect(toHex(envelope.encode(message, crc))).toBe(packet);
+      const opened = openPacket(envelope, fromHex(packet));
       if (typeof opened === 'number') throw new Error(`rejected with ${opened}`);
       expect(opened.crc).toBe(crc);
       expect(opened.messages.length).toBe(opened.compound ? 6 : 1);
@@ -49,19 +49,19 @@ describe('packet seal', () => {
   );
 
   it('a message without any layer is sent as it is, and later packets never overwrite it', () => {
-    expect(new PacketSeal(sealOptions({})).seal(PING, false)).toBe(PING);
-    const seal = new PacketSeal(sealOptions({ label: 'blue', keys: [KEY] }));
-    const packets = Array.from({ length: 500 }, () => seal.seal(PING, true));
+    expect(new PacketEnvelope(envelopeOptions({})).encode(PING, false)).toBe(PING);
+    const envelope = new PacketEnvelope(envelopeOptions({ label: 'blue', keys: [KEY] }));
+    const packets = Array.from({ length: 500 }, () => envelope.encode(PING, true));
     const copies = packets.map((bytes) => toHex(bytes));
-    seal.seal(new Uint8Array(40000), true);
+    envelope.encode(new Uint8Array(40000), true);
     expect(packets.map((bytes) => toHex(bytes))).toEqual(copies);
     expect(new Set(copies).size).toBe(500);
   });
 
   it('packet budgets count the label and the encryption, also while outgoing encryption is off', () => {
-    const overhead = (settings: Parameters<typeof sealOptions>[0]): number[] => {
-      const seal = new PacketSeal(sealOptions(settings));
-      return [seal.overheadBytes, seal.gossipOverheadBytes];
+    const overhead = (settings: Parameters<typeof envelopeOptions>[0]): number[] => {
+      const envelope = new PacketEnvelope(envelopeOptions(settings));
+      return [envelope.overheadBytes, envelope.gossipOverheadBytes];
     };
     expect(overhead({})).toEqual([0, 0]);
     expect(overhead({ label: 'blue' })).toEqual([6, 6]);
@@ -72,67 +72,67 @@ describe('packet seal', () => {
 
   it('a changed keyring is used at once', () => {
     const ring = Keyring.create([], KEY);
-    const seal = new PacketSeal({ ...sealOptions({}), keyring: ring });
-    const old = seal.seal(PING, false);
+    const envelope = new PacketEnvelope({ ...envelopeOptions({}), keyring: ring });
+    const old = envelope.encode(PING, false);
     ring.add(OTHER);
     ring.use(OTHER);
-    const fresh = seal.seal(PING, false);
-    expect([seal.open(old), seal.open(fresh)].map((bytes) => toHex(bytes as Uint8Array))).toEqual([
+    const fresh = envelope.encode(PING, false);
+    expect([envelope.open(old), envelope.open(fresh)].map((bytes) => toHex(bytes as Uint8Array))).toEqual([
       toHex(PING),
       toHex(PING),
     ]);
     ring.remove(KEY);
-    expect(seal.open(old)).toBe(-REJECT.decryptFailed);
-    expect(toHex(seal.open(fresh) as Uint8Array)).toBe(toHex(PING));
+    expect(envelope.open(old)).toBe(-REJECT.decryptFailed);
+    expect(toHex(envelope.open(fresh) as Uint8Array)).toBe(toHex(PING));
   });
 
   it('a refused packet gives a reason', () => {
-    const seal = new PacketSeal(sealOptions({ keys: [KEY], label: 'blue' }));
-    const from = (settings: Parameters<typeof sealOptions>[0]): Uint8Array =>
-      new PacketSeal(sealOptions(settings)).seal(PING, false);
-    expect(seal.open(new Uint8Array(0))).toBe(-REJECT.empty);
-    expect(seal.open(fromHex('f404626c7565'))).toBe(-REJECT.empty);
-    expect(seal.open(fromHex('f4'))).toBe(-REJECT.labelMalformed);
-    expect(seal.open(from({ keys: [KEY] }))).toBe(-REJECT.labelMismatch);
-    expect(seal.open(from({ label: 'red', keys: [KEY] }))).toBe(-REJECT.labelMismatch);
-    expect(seal.open(from({ label: 'blue', keys: [OTHER] }))).toBe(-REJECT.decryptFailed);
-    expect(seal.open(from({ label: 'blue' }))).toBe(-REJECT.decryptFailed);
-    expect(seal.open(fromHex(`f404626c756504${'00'.repeat(40)}`))).toBe(-REJECT.notEncrypted);
+    const envelope = new PacketEnvelope(envelopeOptions({ keys: [KEY], label: 'blue' }));
+    const from = (settings: Parameters<typeof envelopeOptions>[0]): Uint8Array =>
+      new PacketEnvelope(envelopeOptions(settings)).encode(PING, false);
+    expect(envelope.open(new Uint8Array(0))).toBe(-REJECT.empty);
+    expect(envelope.open(fromHex('f404626c7565'))).toBe(-REJECT.empty);
+    expect(envelope.open(fromHex('f4'))).toBe(-REJECT.labelMalformed);
+    expect(envelope.open(from({ keys: [KEY] }))).toBe(-REJECT.labelMismatch);
+    expect(envelope.open(from({ label: 'red', keys: [KEY] }))).toBe(-REJECT.labelMismatch);
+    expect(envelope.open(from({ label: 'blue', keys: [OTHER] }))).toBe(-REJECT.decryptFailed);
+    expect(envelope.open(from({ label: 'blue' }))).toBe(-REJECT.decryptFailed);
+    expect(envelope.open(fromHex(`f404626c756504${'00'.repeat(40)}`))).toBe(-REJECT.notEncrypted);
     // The label is authenticated. So a packet that was encrypted under another label cannot be decrypted
     // under ours.
     const moved = from({ label: 'teal', keys: [KEY] });
     moved.set(fromHex('626c7565'), 2);
-    expect(seal.open(moved)).toBe(-REJECT.decryptFailed);
+    expect(envelope.open(moved)).toBe(-REJECT.decryptFailed);
   });
 
   it('unencrypted packets are accepted while encryption is being switched on', () => {
-    const seal = new PacketSeal(sealOptions({ keys: [KEY], verifyIncoming: false, verifyOutgoing: false }));
-    expect(seal.open(PING)).toBe(PING);
-    const encrypted = new PacketSeal(sealOptions({ keys: [KEY] })).seal(PING, false);
-    expect(toHex(seal.open(encrypted) as Uint8Array)).toBe(toHex(PING));
-    expect(seal.seal(PING, false)).toBe(PING);
+    const envelope = new PacketEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false, verifyOutgoing: false }));
+    expect(envelope.open(PING)).toBe(PING);
+    const encrypted = new PacketEnvelope(envelopeOptions({ keys: [KEY] })).encode(PING, false);
+    expect(toHex(envelope.open(encrypted) as Uint8Array)).toBe(toHex(PING));
+    expect(envelope.encode(PING, false)).toBe(PING);
   });
 
   it('the configured label is used for decryption when something before this node removed it', () => {
-    const sealed = new PacketSeal(sealOptions({ keys: [KEY], label: 'blue' })).seal(PING, false);
-    const behind = new PacketSeal(sealOptions({ keys: [KEY], label: 'blue', skipInboundLabelCheck: true }));
-    expect(toHex(behind.open(sealed.subarray(6)) as Uint8Array)).toBe(toHex(PING));
-    expect(behind.open(sealed)).toBe(-REJECT.labelMismatch);
+    const encoded = new PacketEnvelope(envelopeOptions({ keys: [KEY], label: 'blue' })).encode(PING, false);
+    const behind = new PacketEnvelope(envelopeOptions({ keys: [KEY], label: 'blue', skipInboundLabelCheck: true }));
+    expect(toHex(behind.open(encoded.subarray(6)) as Uint8Array)).toBe(toHex(PING));
+    expect(behind.open(encoded)).toBe(-REJECT.labelMismatch);
   });
 
   it('an injected compressor is used, and a message that it does not shorten stays as it is', () => {
     const rooms: number[] = [];
     const message = new Uint8Array(200).fill(8);
     const sealWith = (length: number): Uint8Array =>
-      new PacketSeal(
-        sealOptions({
+      new PacketEnvelope(
+        envelopeOptions({
           compression: true,
           compress: (_, out) => {
             rooms.push(out.length);
             return length;
           },
         }),
-      ).seal(message, false);
+      ).encode(message, false);
     expect(sealWith(-1)).toBe(message);
     expect(sealWith(185)).toBe(message);
     expect(sealWith(184)).toHaveLength(199);
@@ -145,16 +145,16 @@ describe('packet seal', () => {
       tried.push(source[0] as number);
       return -1;
     };
-    const seal = new PacketSeal(sealOptions({ compression: true, compress }));
-    for (let type = 0; type < 12; type++) seal.seal(new Uint8Array(100).fill(type), false);
+    const envelope = new PacketEnvelope(envelopeOptions({ compression: true, compress }));
+    for (let type = 0; type < 12; type++) envelope.encode(new Uint8Array(100).fill(type), false);
     expect(tried).toEqual([3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
   it('random and changed datagrams never throw', () => {
-    const seals = [
-      new PacketSeal(sealOptions({})),
-      new PacketSeal(sealOptions({ keys: [KEY, OTHER], label: 'blue' })),
-      new PacketSeal(sealOptions({ keys: [KEY], verifyIncoming: false })),
+    const envelopes = [
+      new PacketEnvelope(envelopeOptions({})),
+      new PacketEnvelope(envelopeOptions({ keys: [KEY, OTHER], label: 'blue' })),
+      new PacketEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false })),
     ];
     const samples = cases.map((row) => fromHex(row.packet));
     const mutated = fc
@@ -166,8 +166,8 @@ describe('packet seal', () => {
       });
     fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 100 })), (bytes) => {
-        for (const seal of seals) {
-          const opened = openPacket(seal, bytes);
+        for (const envelope of envelopes) {
+          const opened = openPacket(envelope, bytes);
           if (typeof opened === 'number') expect(opened).toBeLessThan(0);
         }
       }),
@@ -175,7 +175,7 @@ describe('packet seal', () => {
     );
   });
 
-  it('every sealed packet can be opened', () => {
+  it('every encoded packet can be opened', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 600 }),
@@ -183,9 +183,9 @@ describe('packet seal', () => {
         fc.constantFrom('', 'blue'),
         fc.constantFrom<readonly Uint8Array[]>([], [KEY]),
         (payload, crc, label, keys) => {
-          const seal = new PacketSeal(sealOptions({ compression: true, label, keys }));
+          const envelope = new PacketEnvelope(envelopeOptions({ compression: true, label, keys }));
           const message = new Uint8Array([8, ...payload, ...payload, ...payload]);
-          const opened = openPacket(seal, seal.seal(message, crc));
+          const opened = openPacket(envelope, envelope.encode(message, crc));
           if (typeof opened === 'number') throw new Error(`rejected with ${opened}`);
           const [first] = opened.messages;
           expect(first?.type === 'user' && bytesEqual(first.payload, message.subarray(1))).toBe(true);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
-import { StreamSeal } from '../../src/wire/stream.ts';
+import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { LARGE_BYTES, type OpenJob, open, pack } from '../../src/wire/stream-job.ts';
-import { sealOptions } from './seal-options.ts';
+import { envelopeOptions } from './envelope-options.ts';
 
 const KEY = new Uint8Array(16).fill(7);
 
@@ -22,24 +22,24 @@ function message(length: number, calm = true): Uint8Array {
   return out.slice(0, at + length);
 }
 
-function jobOf(step: ReturnType<ReturnType<StreamSeal['reader']>['pushOrDefer']>): OpenJob {
+function jobOf(step: ReturnType<ReturnType<StreamEnvelope['reader']>['pushOrDefer']>): OpenJob {
   if (step === 'more' || step.kind !== 'open') throw new Error(`expected a job, got ${JSON.stringify(step)}`);
   return step;
 }
 
 describe.each([
-  ['compressed', sealOptions({ compression: true })],
-  ['compressed and encrypted', sealOptions({ compression: true, keys: [KEY] })],
-  ['encrypted only', sealOptions({ keys: [KEY] })],
+  ['compressed', envelopeOptions({ compression: true })],
+  ['compressed and encrypted', envelopeOptions({ compression: true, keys: [KEY] })],
+  ['encrypted only', envelopeOptions({ keys: [KEY] })],
 ])('a reader that may defer, %s', (_, options) => {
-  const seal = new StreamSeal(options);
+  const envelope = new StreamEnvelope(options);
 
   it.each([true, false])(
     'a large message becomes a job, and reading goes on with its result (calm bytes: %s)',
     (calm) => {
       const plain = message(4 * LARGE_BYTES, calm);
-      const wire = seal.wrap(plain, true);
-      const reader = seal.reader(true);
+      const wire = envelope.wrap(plain, true);
+      const reader = envelope.reader(true);
       expect(reader.pushOrDefer(wire.subarray(0, 1000))).toBe('more');
       const job = jobOf(reader.pushOrDefer(wire.subarray(1000)));
       expect(reader.isDeferred).toBe(true);
@@ -52,18 +52,18 @@ describe.each([
 
   it('a small message is opened at once', () => {
     const plain = message(LARGE_BYTES / 2);
-    const result = seal.reader(true).pushOrDefer(seal.wrap(plain, true));
+    const result = envelope.reader(true).pushOrDefer(envelope.wrap(plain, true));
     expect(result).toMatchObject({ kind: 'message' });
   });
 });
 
 describe('an encrypted frame', () => {
-  const seal = new StreamSeal(sealOptions({ keys: [KEY] }));
-  const stranger = new StreamSeal(sealOptions({ keys: [new Uint8Array(16).fill(8)] }));
+  const envelope = new StreamEnvelope(envelopeOptions({ keys: [KEY] }));
+  const stranger = new StreamEnvelope(envelopeOptions({ keys: [new Uint8Array(16).fill(8)] }));
 
   it('a large encrypted frame is not decrypted at once, because strangers can send it too', () => {
     const wire = stranger.wrap(message(2 * LARGE_BYTES), true);
-    const reader = seal.reader(true);
+    const reader = envelope.reader(true);
     const job = jobOf(reader.pushOrDefer(wire));
     const settled = reader.finishJob(open(structuredClone(job), {}));
     expect(settled).toMatchObject({ kind: 'error', code: REJECT.decryptFailed });
@@ -71,8 +71,8 @@ describe('an encrypted frame', () => {
 
   it('an encrypted frame takes at most about twice the memory of the bytes that have arrived', () => {
     const plain = message(2 * LARGE_BYTES, false);
-    const wire = seal.wrap(plain, true);
-    const reader = seal.reader(true);
+    const wire = envelope.wrap(plain, true);
+    const reader = envelope.reader(true);
     let most = 0;
     for (let i = 0; i < wire.length - 1; i++) {
       const outcome = reader.pushOrDefer(wire.subarray(i, i + 1));
@@ -85,18 +85,18 @@ describe('an encrypted frame', () => {
   });
 
   it('a small encrypted frame is decrypted at once', () => {
-    expect(seal.reader(true).pushOrDefer(stranger.wrap(message(1000), true))).toMatchObject({ kind: 'error' });
+    expect(envelope.reader(true).pushOrDefer(stranger.wrap(message(1000), true))).toMatchObject({ kind: 'error' });
   });
 });
 
 describe('work on streams', () => {
-  const seal = new StreamSeal(sealOptions({ compression: true, label: 'here' }));
+  const envelope = new StreamEnvelope(envelopeOptions({ compression: true, label: 'here' }));
 
   it('a few bytes that decompress to many are not opened', () => {
     const bomb = message(30 * 1048576, true).fill(0, 64);
-    const wire = seal.wrap(bomb, true);
+    const wire = envelope.wrap(bomb, true);
     expect(wire.length).toBeLessThan(LARGE_BYTES);
-    const result = seal.reader(true).pushOrDefer(wire);
+    const result = envelope.reader(true).pushOrDefer(wire);
     jobOf(result);
   });
 
@@ -104,25 +104,25 @@ describe('work on streams', () => {
     const sync = new Uint8Array(100_005);
     sync[0] = MESSAGE.sync;
     new DataView(sync.buffer).setUint32(1, 100_000);
-    expect(seal.reader(true).push(seal.wrap(sync, true))).toMatchObject({ kind: 'message' });
-    const compressed = seal.wrapPacked(pack({ kind: 'pack', message: sync }, {}), true);
-    expect(seal.reader(true).push(compressed)).toMatchObject({ kind: 'error', code: REJECT.unknownType });
+    expect(envelope.reader(true).push(envelope.wrap(sync, true))).toMatchObject({ kind: 'message' });
+    const compressed = envelope.wrapPacked(pack({ kind: 'pack', message: sync }, {}), true);
+    expect(envelope.reader(true).push(compressed)).toMatchObject({ kind: 'error', code: REJECT.unknownType });
   });
 
   it('a failed job ends the stream like the same bytes without a job', () => {
-    const wire = seal.wrap(message(4 * LARGE_BYTES, false), true);
+    const wire = envelope.wrap(message(4 * LARGE_BYTES, false), true);
     wire.fill(0xff, 200_000);
-    const reader = seal.reader(true);
+    const reader = envelope.reader(true);
     const settled = reader.finishJob(open(jobOf(reader.pushOrDefer(wire)), {}));
     expect(settled).toMatchObject({ kind: 'error', code: REJECT.lzwCorrupt });
-    expect(settled).toEqual(seal.reader(true).push(wire));
+    expect(settled).toEqual(envelope.reader(true).push(wire));
   });
 
   it('a packing job gives the same bytes as wrap()', () => {
     const large = message(LARGE_BYTES + 1);
-    const job = seal.packJob(large);
-    expect(job && Buffer.compare(seal.wrapPacked(pack(job, {}), true), seal.wrap(large, true))).toBe(0);
-    expect(seal.packJob(message(1000))).toBeUndefined();
-    expect(new StreamSeal(sealOptions({})).packJob(large)).toBeUndefined();
+    const job = envelope.packJob(large);
+    expect(job && Buffer.compare(envelope.wrapPacked(pack(job, {}), true), envelope.wrap(large, true))).toBe(0);
+    expect(envelope.packJob(message(1000))).toBeUndefined();
+    expect(new StreamEnvelope(envelopeOptions({})).packJob(large)).toBeUndefined();
   });
 });

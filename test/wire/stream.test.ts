@@ -4,15 +4,15 @@ import { bytesOf, concatBytes, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
 import { decodeMessage } from '../../src/wire/decode.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
-import type { SealOptions } from '../../src/wire/packet.ts';
-import { type StreamResult, StreamSeal } from '../../src/wire/stream.ts';
+import type { EnvelopeOptions } from '../../src/wire/packet.ts';
+import { type StreamResult, StreamEnvelope } from '../../src/wire/stream.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
 import { vectors } from '../helpers/files.ts';
 import { encoded } from './encode.ts';
 import { mutatedFrom } from './mutated.ts';
 import { annotate, encodePushPull, messageNote, nodeState, type StreamNote } from './push-pull.ts';
-import { fixedNonce, sealOptions } from './seal-options.ts';
+import { fixedNonce, envelopeOptions } from './envelope-options.ts';
 import type { Direction, Exchange } from './vector-types.ts';
 
 const exchanges = vectors<{ exchanges: Exchange[] }>('streams').exchanges;
@@ -22,10 +22,10 @@ const KEY = fromHex('101112131415161718191a1b1c1d1e1f');
 const PING = fromHex('0082a44e6f6465a5627261766fa55365714e6f2a');
 
 /** The settings of a recorded node. With encryption, version and nonce are taken from the recorded bytes. */
-function optionsOf({ compression, key, label }: Exchange, hex: string, initiator: boolean): SealOptions {
+function optionsOf({ compression, key, label }: Exchange, hex: string, initiator: boolean): EnvelopeOptions {
   const bytes = fromHex(hex);
   const frameAt = initiator && label !== '' ? 2 + label.length : 0;
-  return sealOptions({
+  return envelopeOptions({
     compression,
     label,
     protocolVersion: bytes[frameAt + 5] === 0 ? 1 : 2,
@@ -35,13 +35,13 @@ function optionsOf({ compression, key, label }: Exchange, hex: string, initiator
 
 /** Feeds bytes in pieces of one size, then ends the stream. */
 function read(
-  seal: StreamSeal,
+  envelope: StreamEnvelope,
   acceptor: boolean,
   bytes: Uint8Array,
   step: number,
   limits = STREAM_LIMITS,
 ): StreamResult {
-  const reader = seal.reader(acceptor, limits);
+  const reader = envelope.reader(acceptor, limits);
   for (let at = 0; at < bytes.length; at += step) {
     const result = reader.push(bytes.subarray(at, at + step));
     if (result !== 'more') return result;
@@ -80,14 +80,14 @@ describe('recorded streams', () => {
     'the recorded memberlist stream is read and written again: $title',
     ({ exchange, hex, decoded, initiator }) => {
       const bytes = fromHex(hex);
-      const seal = new StreamSeal(optionsOf(exchange, hex, initiator));
+      const envelope = new StreamEnvelope(optionsOf(exchange, hex, initiator));
       const steps = [...Array.from({ length: Math.min(bytes.length, 40) }, (_, i) => i + 1), bytes.length];
       let message = new Uint8Array(0);
-      for (const step of steps) message = new Uint8Array(messageOf(read(seal, initiator, bytes, step)));
+      for (const step of steps) message = new Uint8Array(messageOf(read(envelope, initiator, bytes, step)));
       const { note, again } = annotate(message);
       expect(note).toEqual(messageNote(decoded as StreamNote));
       expect(toHex(again)).toBe(toHex(message));
-      expect(toHex(seal.wrap(again, initiator))).toBe(hex);
+      expect(toHex(envelope.wrap(again, initiator))).toBe(hex);
     },
   );
 
@@ -100,29 +100,29 @@ describe('recorded streams', () => {
 describe('recorded bad input', () => {
   it.each(bad)('a bad stream gets the same answer as from memberlist: $variant, $exchange', (exchange) => {
     const [request, answer] = exchange.stream as [Direction, Direction];
-    const seal = new StreamSeal(optionsOf(exchange, answer.hex ?? '', false));
+    const envelope = new StreamEnvelope(optionsOf(exchange, answer.hex ?? '', false));
     const bytes = fromHex(request.hex ?? '');
     for (const step of [1, 2, 3, bytes.length]) {
-      expect(errorOf(read(seal, true, bytes, step)).answer).toBe(answer.hex ?? '');
+      expect(errorOf(read(envelope, true, bytes, step)).answer).toBe(answer.hex ?? '');
     }
     if (!answer.hex) return;
     // The initiator reads the answer as an error message with the recorded text.
-    const error = decodeMessage(messageOf(read(seal, false, fromHex(answer.hex), 7)));
+    const error = decodeMessage(messageOf(read(envelope, false, fromHex(answer.hex), 7)));
     if (typeof error === 'number' || error.type !== 'error') throw new Error('expected an error message');
     expect(new TextDecoder().decode(error.text)).toBe(answer.decoded?.errResp?.['Error']);
   });
 });
 
 describe('stream reader', () => {
-  const plain = new StreamSeal(sealOptions({}));
-  const sealed = new StreamSeal(sealOptions({ keys: [KEY], label: 'blue', compression: true }));
+  const plain = new StreamEnvelope(envelopeOptions({}));
+  const encoded = new StreamEnvelope(envelopeOptions({ keys: [KEY], label: 'blue', compression: true }));
 
   it('the side that opens a stream must send the label, and the other side must not', () => {
-    expect(errorOf(read(sealed, true, sealed.wrap(PING, false), 5))).toEqual({
+    expect(errorOf(read(encoded, true, encoded.wrap(PING, false), 5))).toEqual({
       code: REJECT.labelMismatch,
       answer: '',
     });
-    const labelled = new StreamSeal(sealOptions({ label: 'blue' }));
+    const labelled = new StreamEnvelope(envelopeOptions({ label: 'blue' }));
     expect(errorOf(read(plain, true, labelled.wrap(PING, true), 1))).toEqual({
       code: REJECT.labelMismatch,
       answer: '',
@@ -136,17 +136,17 @@ describe('stream reader', () => {
   });
 
   it('the label is authenticated in both directions', () => {
-    const other = new StreamSeal(sealOptions({ keys: [KEY], label: 'teal' }));
+    const other = new StreamEnvelope(envelopeOptions({ keys: [KEY], label: 'teal' }));
     const ack = fromHex('0282a75061796c6f6164c0a55365714e6f01');
-    expect(errorOf(read(other, false, sealed.wrap(ack, false), 9))).toEqual({ code: REJECT.decryptFailed, answer: '' });
-    expect(toHex(messageOf(read(sealed, false, sealed.wrap(ack, false), 9)))).toBe(toHex(ack));
+    expect(errorOf(read(other, false, encoded.wrap(ack, false), 9))).toEqual({ code: REJECT.decryptFailed, answer: '' });
+    expect(toHex(messageOf(read(encoded, false, encoded.wrap(ack, false), 9)))).toBe(toHex(ack));
   });
 
   it('encrypted and plain streams are read while encryption is being switched on', () => {
-    const lenient = new StreamSeal(sealOptions({ keys: [KEY], verifyIncoming: false, verifyOutgoing: false }));
+    const lenient = new StreamEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false, verifyOutgoing: false }));
     expect(toHex(lenient.wrap(PING, true))).toBe(toHex(PING));
     expect(toHex(messageOf(read(lenient, true, PING, 4)))).toBe(toHex(PING));
-    const strict = new StreamSeal(sealOptions({ keys: [KEY] }));
+    const strict = new StreamEnvelope(envelopeOptions({ keys: [KEY] }));
     expect(toHex(messageOf(read(lenient, true, strict.wrap(PING, true), 4)))).toBe(toHex(PING));
   });
 
@@ -226,7 +226,7 @@ describe('stream reader', () => {
       fromHex('0982a4416c676f00a3427566db01400000'),
     ].flatMap((bytes, i) =>
       Array.from({ length: 100 }, () => {
-        const reader = (i === 0 ? new StreamSeal(sealOptions({ keys: [KEY] })) : plain).reader(true);
+        const reader = (i === 0 ? new StreamEnvelope(envelopeOptions({ keys: [KEY] })) : plain).reader(true);
         expect(reader.push(bytes)).toBe('more');
         return reader;
       }),
@@ -255,14 +255,14 @@ describe('stream reader', () => {
       expect(errorOf(read(plain, true, push(1, 300), step, small))).toEqual({ code: REJECT.oversized, answer: '' });
       expect(errorOf(read(plain, true, push(20, 10), step, small))).toEqual({ code: REJECT.oversized, answer: '' });
     }
-    const packed = new StreamSeal(sealOptions({ compression: true }));
+    const packed = new StreamEnvelope(envelopeOptions({ compression: true }));
     const noise = new Uint8Array(300).map((_, i) => Math.imul(i + 1, 0x9e3779b1) >>> 24);
     const user = (payload: Uint8Array): Uint8Array =>
       concatBytes([fromHex(`0891cd${payload.length.toString(16).padStart(4, '0')}`), payload]);
     expect(errorOf(read(packed, true, packed.wrap(user(noise), true), 60, small)).code).toBe(REJECT.oversized);
     const bomb = errorOf(read(packed, true, packed.wrap(user(new Uint8Array(6000)), true), 60, small));
     expect([bomb.code, bomb.answer === '']).toEqual([REJECT.oversized, false]);
-    const locked = new StreamSeal(sealOptions({ keys: [KEY] }));
+    const locked = new StreamEnvelope(envelopeOptions({ keys: [KEY] }));
     const framed = (payload: number): StreamResult =>
       read(locked, true, locked.wrap(user(new Uint8Array(payload)), true), 50, small);
     expect(messageOf(framed(360))).toHaveLength(366 - 1);
@@ -285,11 +285,11 @@ describe('stream reader', () => {
   });
 
   it('a stream gives the same result however it is cut, and never throws', () => {
-    const seals = [plain, sealed, new StreamSeal(sealOptions({ keys: [KEY], verifyIncoming: false }))];
+    const envelopes = [plain, encoded, new StreamEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false }))];
     const samples = exchanges.flatMap(({ stream }) => stream.flatMap(({ hex }) => (hex ? [fromHex(hex)] : [])));
     samples.push(
       ...[PING, encodePushPull(true, [nodeState('a'), nodeState('b')], bytesOf('state'))].flatMap((m) =>
-        seals.map((seal) => seal.wrap(m, true)),
+        envelopes.map((envelope) => envelope.wrap(m, true)),
       ),
     );
     const mutated = mutatedFrom(samples, 3);
@@ -299,8 +299,8 @@ describe('stream reader', () => {
         fc.integer({ min: 1, max: 20 }),
         fc.boolean(),
         (bytes, step, acceptor) => {
-          for (const seal of seals) {
-            const [whole, cut] = [read(seal, acceptor, bytes, bytes.length || 1), read(seal, acceptor, bytes, step)];
+          for (const envelope of envelopes) {
+            const [whole, cut] = [read(envelope, acceptor, bytes, bytes.length || 1), read(envelope, acceptor, bytes, step)];
             expect(cut.kind).toBe(whole.kind);
             if (whole.kind === 'message') expect(messageOf(cut)).toEqual(whole.message);
             else expect(errorOf(cut).code).toBe(whole.code);
@@ -328,13 +328,13 @@ describe('stream reader', () => {
         fc.boolean(),
         fc.integer({ min: 1, max: 64 }),
         ({ join, names, userState }, settings, initiator, step) => {
-          const seal = new StreamSeal(sealOptions(settings));
+          const envelope = new StreamEnvelope(envelopeOptions(settings));
           const message = encodePushPull(
             join,
             names.map((name) => nodeState(name)),
             userState,
           );
-          const result = messageOf(read(seal, initiator, seal.wrap(message, initiator), step));
+          const result = messageOf(read(envelope, initiator, envelope.wrap(message, initiator), step));
           expect(result).toEqual(message);
           const head = parsePushPull(result);
           expect(head).toMatchObject({ join, nodes: names.length, userStateLength: userState.length });

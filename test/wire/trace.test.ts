@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import type { Message } from '../../src/wire/decode.ts';
-import { PacketSeal } from '../../src/wire/packet.ts';
-import { StreamSeal } from '../../src/wire/stream.ts';
+import { PacketEnvelope } from '../../src/wire/packet.ts';
+import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { vectors } from '../helpers/files.ts';
 import { asFields, encoded, encodeMessage, type Fields } from './encode.ts';
 import { openPacket } from './open-packet.ts';
 import { annotate, messageNote, type StreamNote } from './push-pull.ts';
-import { sealOptions } from './seal-options.ts';
+import { envelopeOptions } from './envelope-options.ts';
 import type { TraceEntry } from './vector-types.ts';
 
 const entries = vectors<{ trace: TraceEntry[] }>('cluster-trace-plain').trace.filter(
@@ -34,22 +34,22 @@ function filled(note: Readonly<Record<string, unknown>>): Record<string, unknown
 
 describe('every packet and stream of a recorded cluster', () => {
   const packets = entries.filter((entry) => entry.kind === 'udp');
-  const seal = new PacketSeal(sealOptions({}));
+  const envelope = new PacketEnvelope(envelopeOptions({}));
 
   it.each(packets)('the recorded packet at $t_ms ms from $from is read and written again', ({ hex, decoded }) => {
     const { crc, compound, ...rest } = decoded as { crc?: boolean; compound?: Record<string, unknown>[] };
-    const opened = openPacket(seal, fromHex(hex as string));
+    const opened = openPacket(envelope, fromHex(hex as string));
     if (typeof opened === 'number') throw new Error(`rejected with ${opened}`);
     expect([opened.crc, opened.compound]).toEqual([crc === true, compound !== undefined]);
     expect(opened.messages.map(annotation)).toEqual((compound ?? [rest]).map(filled));
 
     const parts = opened.messages.map((message) => encodeMessage(message));
     const again = compound ? encoded((out, at) => encodeCompound(out, at, parts)) : (parts[0] as Uint8Array);
-    expect(toHex(seal.seal(again, opened.crc))).toBe(hex);
+    expect(toHex(envelope.encode(again, opened.crc))).toBe(hex);
   });
 
   const streams = entries.filter((entry) => entry.kind === 'tcp');
-  const plain = new StreamSeal(sealOptions({}));
+  const plain = new StreamEnvelope(envelopeOptions({}));
 
   it.each(streams)('the recorded stream at $t_ms ms from $from is read and written again', ({ hex, decoded }) => {
     const result = plain.reader(false).push(fromHex(hex as string));

@@ -10,7 +10,7 @@ import { MS } from '../../util/options.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
-import { PacketSeal } from '../../wire/packet.ts';
+import { PacketEnvelope } from '../../wire/packet.ts';
 import { aborted, stopped, whenAborted } from '../bridge/abort.ts';
 import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
 import type { Message } from '../events/events.ts';
@@ -110,7 +110,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
         },
       },
     );
-    this.#engine = new Engine(settings.name, seeds, sealOf(settings), {
+    this.#engine = new Engine(settings.name, seeds, envelopeOf(settings), {
       random: Math.random,
       send: (to, bytes) => this.#socket.send(to, bytes),
       emit: (event) => this.#onEvent(event),
@@ -402,8 +402,8 @@ function refuseCalls(prototype: object, advices: Readonly<Record<string, string>
   }
 }
 
-function sealOf({ keys, label }: LeafSettings): PacketSeal {
-  return new PacketSeal({
+function envelopeOf({ keys, label }: LeafSettings): PacketEnvelope {
+  return new PacketEnvelope({
     keyring: Keyring.create(keys, keys[0] ?? new Uint8Array(0)),
     label: labelBytes(label),
     protocolVersion: 2,

@@ -10,7 +10,7 @@ import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
 import { encodePushPullHeader } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
-import { StreamSeal } from '../../wire/stream.ts';
+import { StreamEnvelope } from '../../wire/stream.ts';
 import { parsePushPull } from '../../wire/stream-body.ts';
 import { resolveOptions } from '../input/resolve-options.ts';
 import { type Member, toMember } from '../members/member.ts';
@@ -20,7 +20,7 @@ import { findSeeds } from './seeds.ts';
 const HEADER_BYTES_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
-type SealSettings = Pick<RuntimeSettings, 'keys' | 'label' | 'protocolVersion' | 'verifyIncoming' | 'verifyOutgoing'>;
+type EnvelopeSettings = Pick<RuntimeSettings, 'keys' | 'label' | 'protocolVersion' | 'verifyIncoming' | 'verifyOutgoing'>;
 
 /**
  * Reads the member list of one node without joining its cluster. The request is a push/pull without any members, so the
@@ -53,10 +53,10 @@ export async function membersOf(
 export async function readMemberList(
   endpoint: TcpEndpoint,
   address: Address,
-  settings: SealSettings,
+  settings: EnvelopeSettings,
   timeoutMs: number,
 ): Promise<readonly MemberInfo[]> {
-  const seal = sealOf(settings);
+  const envelope = envelopeOf(settings);
   const connection = await endpoint.connect(address, timeoutMs);
   return new Promise((resolve, reject) => {
     const finish = (settle: () => void): void => {
@@ -66,7 +66,7 @@ export async function readMemberList(
     };
     const fail = (why: string): void => finish(() => reject(new Error(why)));
     const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
-    const reader = seal.reader(false);
+    const reader = envelope.reader(false);
     connection.onData((chunk) => {
       const result = reader.push(chunk);
       if (result === 'more') return;
@@ -76,7 +76,7 @@ export async function readMemberList(
     connection.onEnd(() => fail('it ended the connection; it may use other keys, or another label'));
     const request = new Uint8Array(HEADER_BYTES_MAX);
     const end = encodePushPullHeader(request, 0, { nodes: 0, userStateLength: 0, join: false });
-    connection.write(seal.wrap(request.subarray(0, end), true));
+    connection.write(envelope.wrap(request.subarray(0, end), true));
   });
 }
 
@@ -108,8 +108,8 @@ function parseList(message: Uint8Array): readonly MemberInfo[] {
   return members;
 }
 
-function sealOf({ keys, label, protocolVersion, verifyIncoming, verifyOutgoing }: SealSettings): StreamSeal {
-  return new StreamSeal({
+function envelopeOf({ keys, label, protocolVersion, verifyIncoming, verifyOutgoing }: EnvelopeSettings): StreamEnvelope {
+  return new StreamEnvelope({
     keyring: Keyring.create(keys, keys[0] ?? NO_BYTES),
     label: labelBytes(label),
     protocolVersion,

@@ -12,7 +12,7 @@ import { HEADER } from '../../kernels/layout.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
 import { workerFileProblem } from '../../pool/worker-file.ts';
 import { type EngineConfig, validateConfig } from '../../protocol/base/config.ts';
-import { sealOptionsOf } from '../../protocol/base/derived.ts';
+import { envelopeOptionsOf } from '../../protocol/base/derived.ts';
 import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import type { HeartbeatOffload } from '../../transport/heartbeat-offload.ts';
@@ -22,7 +22,7 @@ import type { StreamConnection, Transport, TransportHandlers } from '../../trans
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
-import { addonSeal } from '../../wire/addon-seal.ts';
+import { addonEnvelope } from '../../wire/addon-envelope.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
@@ -311,7 +311,7 @@ export class NodeRuntime {
     const heartbeatTable = new HeartbeatTable(ONE_ROW);
     heartbeatTable.setClock(performance.now() - this.#startedMs);
     const alarm = (): void => this.#driver.onAlarm(heartbeatTable);
-    const fastPath = { table: this.#kernels.table, followSeal: addonSeal(sealOptionsOf(config, this.#kernels)) };
+    const fastPath = { table: this.#kernels.table, followSeal: addonEnvelope(envelopeOptionsOf(config, this.#kernels)) };
     (this.#transport as NetTransport).keepHeartbeats(
       { board: heartbeatTable, now: () => this.#now(), alarm },
       fastPath,

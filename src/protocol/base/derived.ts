@@ -2,7 +2,7 @@ import type { EngineKernels } from '../../kernels/contract.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { labelBytes } from '../../wire/label.ts';
-import type { SealOptions } from '../../wire/packet.ts';
+import type { EnvelopeOptions } from '../../wire/packet.ts';
 import { codersOf } from '../../wire/stream-job.ts';
 import type { EngineConfig } from './config.ts';
 
@@ -16,8 +16,8 @@ export function mixedSeed(rngSeed: number, name: string): number {
   return hash >>> 0;
 }
 
-/** The settings for sealing a message: compression, CRC, encryption and label. */
-export function sealOptionsOf(config: EngineConfig, { codec }: EngineKernels): SealOptions {
+/** The settings for encoding a message: compression, CRC, encryption and label. */
+export function envelopeOptionsOf(config: EngineConfig, { codec }: EngineKernels): EnvelopeOptions {
   return {
     keyring: config.keyring,
     label: labelBytes(config.label),

@@ -91,7 +91,7 @@ export type GossipEvent =
       readonly value?: unknown;
     };
 
-/** A datagram to send. `bytes` is complete (sealed) and valid until the next call of the engine. */
+/** A datagram to send. `bytes` is complete (encoded) and valid until the next call of the engine. */
 export interface Transmit {
   readonly to: Address;
   readonly bytes: Uint8Array;

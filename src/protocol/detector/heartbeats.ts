@@ -74,7 +74,7 @@ export class Heartbeats {
     this.#ownDigest = digest;
     this.count();
     // Resending the same encrypted datagram is not a nonce reuse, because the plaintext is the same.
-    const datagram = this.#outbox.sealed(encodeHeartbeat(this.#context, slot));
+    const datagram = this.#outbox.encoded(encodeHeartbeat(this.#context, slot));
     this.#sentBytes = datagram.length;
     // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
     // members change at the same moment, so restarting the schedule would synchronize their heartbeats.

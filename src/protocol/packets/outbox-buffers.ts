@@ -14,8 +14,8 @@ export class OutboxBuffer {
   readonly starts: number[] = [];
   readonly lengths: number[] = [];
   readonly flags: number[] = [];
-  /** The last sealed datagram without piggybacked updates. It is kept so that SEND.again can reuse it. */
-  sealed: Uint8Array = new Uint8Array(0);
+  /** The last encoded datagram without piggybacked updates. It is kept so that SEND.again can reuse it. */
+  encoded: Uint8Array = new Uint8Array(0);
 }
 
 const idle: OutboxBuffer[] = [];

@@ -1,7 +1,7 @@
 import { grownBroadcastQueueArena } from '../../kernels/arenas/broadcast-queue.ts';
 import type { Address } from '../../util/address.ts';
 import { EXT } from '../../wire/constants.ts';
-import type { PacketSeal } from '../../wire/packet.ts';
+import type { PacketEnvelope } from '../../wire/packet.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { Transmit } from '../base/types.ts';
 import type { Context } from '../table/context.ts';
@@ -40,7 +40,7 @@ const CRC_VERSION = 5;
  */
 export class Outbox {
   readonly #context: Context;
-  readonly #seal: PacketSeal;
+  readonly #envelope: PacketEnvelope;
   readonly #updates: UpdateQueue;
   readonly #userShare: number;
   readonly #batchMax: number;
@@ -61,9 +61,9 @@ export class Outbox {
   #batchCount = 0;
   #batchNext = 0;
 
-  constructor(context: Context, seal: PacketSeal, updates: UpdateQueue) {
+  constructor(context: Context, envelope: PacketEnvelope, updates: UpdateQueue) {
     this.#context = context;
-    this.#seal = seal;
+    this.#envelope = envelope;
     this.#updates = updates;
     // The share of each packet for the program's broadcasts, in 256ths. Round up, because 0 would block them.
     this.#userShare = Math.ceil(context.config.userShareRatio * 256);
@@ -95,19 +95,19 @@ export class Outbox {
     this.top = end;
   }
 
-  /** Seals a message as a packet of its own, without piggybacked updates. */
-  sealed(message: Uint8Array): Uint8Array {
-    return this.#seal.seal(message, false);
+  /** Encodes a message as a packet of its own, without piggybacked updates. */
+  encoded(message: Uint8Array): Uint8Array {
+    return this.#envelope.encode(message, false);
   }
 
   /** The bytes available for updates in a gossip packet, after the compound header and the packet's overhead. */
   get updateCapacity(): number {
-    return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;
+    return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#envelope.gossipOverheadBytes;
   }
 
   /**
-   * Sends the message that was encoded at [top, end) to all these members, and seals it only once. `flags`
-   * consists of SEND bits.
+   * Sends the message that was encoded at [top, end) to all these members, and adds its envelope only once.
+   * `flags` consists of SEND bits.
    */
   commitToAll(end: number, slots: readonly number[], flags: number): void {
     const { members } = this.#context;
@@ -134,7 +134,7 @@ export class Outbox {
     );
   }
 
-  /** The next sealed datagram. */
+  /** The next encoded datagram. */
   poll(): Transmit | undefined {
     const buffer = this.#buffer;
     if (buffer === undefined) return undefined;
@@ -173,8 +173,8 @@ export class Outbox {
   }
 
   #sendAlone(buffer: OutboxBuffer, index: number, flags: number): Transmit {
-    if ((flags & SEND.again) === 0) buffer.sealed = this.#seal.seal(messageOn(buffer, index), (flags & SEND.crc) !== 0);
-    return { to: buffer.addresses[index] as Address, bytes: buffer.sealed };
+    if ((flags & SEND.again) === 0) buffer.encoded = this.#envelope.encode(messageOn(buffer, index), (flags & SEND.crc) !== 0);
+    return { to: buffer.addresses[index] as Address, bytes: buffer.encoded };
   }
 
   /**
@@ -186,7 +186,7 @@ export class Outbox {
     const { queue } = kernels;
     const { u8 } = queue;
     const capacity = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
-    const leadCapacity = capacity - this.#seal.overheadBytes;
+    const leadCapacity = capacity - this.#envelope.overheadBytes;
     const gossipCapacity = this.updateCapacity;
     let inTop = 0;
     let count = 0;
@@ -217,7 +217,7 @@ export class Outbox {
       const message = this.#batchFirst + index;
       if (buffer.lengths[message] === 0) this.#context.stats.gossipPackets++;
       const hasCrc = ((buffer.flags[message] as number) & SEND.crc) !== 0;
-      const bytes = this.#seal.seal(packet, hasCrc);
+      const bytes = this.#envelope.encode(packet, hasCrc);
       return { to: buffer.addresses[message] as Address, bytes };
     }
     this.#batchCount = 0;

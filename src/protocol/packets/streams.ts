@@ -3,7 +3,7 @@ import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE, MESSAGING_BIT } from '../../wire/constants.ts';
 import { decodeMessage } from '../../wire/decode.ts';
 import { fitsLink, packLayerFrame } from '../../wire/layer-frame.ts';
-import type { StreamSeal } from '../../wire/stream.ts';
+import type { StreamEnvelope } from '../../wire/stream.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
 import { TIMER } from '../base/timers.ts';
 import type { LinkMessage, StreamAnswer, StreamRequest, WantedState } from '../base/types.ts';
@@ -97,14 +97,14 @@ class Request implements StreamRequest {
  */
 export class Streams {
   readonly #context: Context;
-  readonly #seal: StreamSeal;
+  readonly #envelope: StreamEnvelope;
   readonly #open = new Map<number, { exchange: Exchange; token: number }>();
   readonly #waiting: number[] = [];
   #lastId = 0;
 
-  constructor(context: Context, seal: StreamSeal) {
+  constructor(context: Context, envelope: StreamEnvelope) {
     this.#context = context;
-    this.#seal = seal;
+    this.#envelope = envelope;
   }
 
   start(exchange: Exchange): void {
@@ -133,7 +133,7 @@ export class Streams {
     return {
       member: members.name(slot),
       tail,
-      frame: () => (isDense || tail ? message : packLayerFrame(message, this.#seal.options)),
+      frame: () => (isDense || tail ? message : packLayerFrame(message, this.#envelope.options)),
     };
   }
 
@@ -144,9 +144,9 @@ export class Streams {
       if (entry === undefined) continue;
       return new Request(id, entry.exchange, mayDefer, () => {
         const plain = entry.exchange.message();
-        if (entry.exchange.isDense) return { bytes: this.#seal.wrapPacked(plain, true), pack: undefined };
-        const pack = mayDefer ? this.#seal.packJob(plain) : undefined;
-        return { bytes: pack ? NO_BYTES : this.#seal.wrap(plain, true), pack };
+        if (entry.exchange.isDense) return { bytes: this.#envelope.wrapPacked(plain, true), pack: undefined };
+        const pack = mayDefer ? this.#envelope.packJob(plain) : undefined;
+        return { bytes: pack ? NO_BYTES : this.#envelope.wrap(plain, true), pack };
       });
     }
     return undefined;
@@ -160,7 +160,7 @@ export class Streams {
       this.finish(this.#context.timers.nowMs, id, step?.problem === undefined ? reply : undefined, step?.problem ?? '');
     }
     const bytes =
-      step?.answer === undefined ? NO_BYTES : yield* this.#seal.wrapInTurns(this.#seal.pack(step.answer), true);
+      step?.answer === undefined ? NO_BYTES : yield* this.#envelope.wrapInTurns(this.#envelope.pack(step.answer), true);
     return { bytes, more: step?.expectsReply === true && step.problem === undefined };
   }
 

@@ -2,7 +2,7 @@ import { LeafEngine, type LeafEvent } from '../../leaf/engine.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { Prng } from '../../util/prng.ts';
-import { PacketSeal } from '../../wire/packet.ts';
+import { PacketEnvelope } from '../../wire/packet.ts';
 import type { PacketCourier, Station } from '../network/packet-courier.ts';
 import type { Step, Timeline } from '../time/timeline.ts';
 
@@ -14,7 +14,7 @@ const PORT = 7946;
  * The packet codec of all leaves. Simulated leaves have no encryption keys, so they can share it, which keeps a hundred
  * thousand of them small.
  */
-const PLAIN = new PacketSeal({
+const PLAIN = new PacketEnvelope({
   keyring: undefined,
   label: new Uint8Array(0),
   protocolVersion: 2,

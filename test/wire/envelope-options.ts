@@ -1,12 +1,12 @@
 import { bytesOf } from '../../src/util/bytes.ts';
 import type { NonceSource } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import type { SealOptions } from '../../src/wire/packet.ts';
+import type { EnvelopeOptions } from '../../src/wire/packet.ts';
 
 /** Settings of a memberlist node with these layers. Nonces count up unless they are given. */
-export function sealOptions(
-  settings: Partial<Omit<SealOptions, 'label' | 'keyring'>> & { label?: string; keys?: readonly Uint8Array[] },
-): SealOptions {
+export function envelopeOptions(
+  settings: Partial<Omit<EnvelopeOptions, 'label' | 'keyring'>> & { label?: string; keys?: readonly Uint8Array[] },
+): EnvelopeOptions {
   const { label = '', keys = [], ...rest } = settings;
   return {
     keyring: keys.length === 0 ? undefined : Keyring.create(keys.slice(1), keys[0] as Uint8Array),
