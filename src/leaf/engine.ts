@@ -21,7 +21,7 @@ import { RecentIds } from '../util/recent-ids.ts';
 import type { PacketEnvelope } from '../wire/packet.ts';
 import { CoreLink } from './link.ts';
 import { Neighbours, PAYLOAD_BYTES_MAX, PEER, placesOf } from './neighbours.ts';
-import { openPacket, encodePacket } from './packet.ts';
+import { encodePacket, openPacket } from './packet.ts';
 import { Search } from './search.ts';
 
 /** The number of core members to which a leaf attaches. */

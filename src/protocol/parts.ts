@@ -8,7 +8,7 @@ import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
 import { StreamEnvelope } from '../wire/stream.ts';
 import { Awareness } from './base/awareness.ts';
 import type { EngineConfig } from './base/config.ts';
-import { mixedSeed, envelopeOptionsOf } from './base/derived.ts';
+import { envelopeOptionsOf, mixedSeed } from './base/derived.ts';
 import { Reachability } from './base/reachability.ts';
 import { Self } from './base/self.ts';
 import { Sequences } from './base/sequences.ts';
@@ -212,8 +212,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
     // After a join, our seed normally announces us. We announce ourselves when that would miss members. First, a seed
-    // in another zone informs only its own zone. Second, we may at once become a slice leader, which relays updates to
-    // a group of members (see SliceLeaders), and the seed does not inform that group.
+    // in another zone informs only its own zone. Second, we may at once become a slice leader, which forwards updates
+    // to a group of members (see SliceLeaders), and the seed does not inform that group.
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });

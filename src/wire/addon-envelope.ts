@@ -8,8 +8,9 @@ type UseSeal = (cipher: object | null, header: Uint8Array, label: Uint8Array, no
  * Returns a function that tells the addon's socket how datagrams are encoded (labelled and encrypted). That function
  * calls `use` at once, and again whenever the keyring changes.
  *
- * The addon uses the same settings in both directions. So it may answer pings only if our outgoing datagrams are encoded
- * like the incoming ones (`isSymmetric`). Otherwise it gets no nonce state, which makes it leave pings to the engine.
+ * The addon uses the same settings in both directions. So it may answer pings only if our outgoing datagrams are
+ * encoded like the incoming ones (`isSymmetric`). Otherwise it gets no nonce state, which makes it leave pings to the
+ * engine.
  */
 export function addonEnvelope(options: EnvelopeOptions): (use: UseSeal) => (() => void) | undefined {
   const { keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing } = options;

@@ -84,8 +84,8 @@ export const START_KEY = 'Hb';
 export const START_BYTES = 6;
 /**
  * A capability bit in a member's layers field (LAYERS_KEY). The member announces its start time, reads sync messages of
- * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets. Older members relay this bit, but drop the
- * start time itself.
+ * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets. Older members forward this bit, but drop
+ * the start time itself.
  */
 export const START_BIT = 0x8000;
 /**

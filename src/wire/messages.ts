@@ -238,7 +238,7 @@ export interface AliveParts {
 
 /**
  * Encodes a received alive message again, to pass it on. Unlike encodeAlive(), it takes offsets and so needs no
- * subarray for each field. That matters because a node relays thousands of these messages when many members join.
+ * subarray for each field. That matters because a node forwards thousands of these messages when many members join.
  */
 export function encodeAliveAgain(
   out: Uint8Array,

@@ -7,7 +7,7 @@ import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState
 /** The number of Serf agents to which we send our own join or leave intent at a time. They gossip it further. */
 const NOTIFIED_MAX = 32;
 /** The number of Serf agents to which we send an intent about another member. They gossip it further. */
-const RELAYED = 3;
+const FORWARDED = 3;
 /**
  * Maximum number of intents per second that we send in reaction to received messages. Intents above the limit are not
  * sent; a later push/pull makes up for them.
@@ -87,7 +87,7 @@ export class SerfPool {
   takes(event: GossipEvent): boolean {
     if (event.type === 'message') {
       const intent = event.via === 'broadcast' ? undefined : parseIntent(event.payload);
-      if (intent) this.#later(() => this.#learn(intent) && this.#mayReact() && this.#send(event.payload, RELAYED));
+      if (intent) this.#later(() => this.#learn(intent) && this.#mayReact() && this.#send(event.payload, FORWARDED));
       return intent !== undefined;
     }
     if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return false;
@@ -121,7 +121,7 @@ export class SerfPool {
     for (const name of names) {
       const intent = { name, time: this.#time++, isLeave: true };
       this.#intents.set(name, intent);
-      this.#send(encodeIntent(intent), RELAYED);
+      this.#send(encodeIntent(intent), FORWARDED);
     }
   }
 

@@ -20,7 +20,10 @@ import { findSeeds } from './seeds.ts';
 const HEADER_BYTES_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
-type EnvelopeSettings = Pick<RuntimeSettings, 'keys' | 'label' | 'protocolVersion' | 'verifyIncoming' | 'verifyOutgoing'>;
+type EnvelopeSettings = Pick<
+  RuntimeSettings,
+  'keys' | 'label' | 'protocolVersion' | 'verifyIncoming' | 'verifyOutgoing'
+>;
 
 /**
  * Reads the member list of one node without joining its cluster. The request is a push/pull without any members, so the
@@ -108,7 +111,13 @@ function parseList(message: Uint8Array): readonly MemberInfo[] {
   return members;
 }
 
-function envelopeOf({ keys, label, protocolVersion, verifyIncoming, verifyOutgoing }: EnvelopeSettings): StreamEnvelope {
+function envelopeOf({
+  keys,
+  label,
+  protocolVersion,
+  verifyIncoming,
+  verifyOutgoing,
+}: EnvelopeSettings): StreamEnvelope {
   return new StreamEnvelope({
     keyring: Keyring.create(keys, keys[0] ?? NO_BYTES),
     label: labelBytes(label),

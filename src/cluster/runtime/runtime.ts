@@ -311,7 +311,10 @@ export class NodeRuntime {
     const heartbeatTable = new HeartbeatTable(ONE_ROW);
     heartbeatTable.setClock(performance.now() - this.#startedMs);
     const alarm = (): void => this.#driver.onAlarm(heartbeatTable);
-    const fastPath = { table: this.#kernels.table, followSeal: addonEnvelope(envelopeOptionsOf(config, this.#kernels)) };
+    const fastPath = {
+      table: this.#kernels.table,
+      followSeal: addonEnvelope(envelopeOptionsOf(config, this.#kernels)),
+    };
     (this.#transport as NetTransport).keepHeartbeats(
       { board: heartbeatTable, now: () => this.#now(), alarm },
       fastPath,

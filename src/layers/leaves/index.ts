@@ -70,7 +70,8 @@ export interface LeavesCommands {
 
 /**
  * The layer with which a core member serves leaves, which are nodes that hold no member list (docs/leaves.md). A leaf
- * attaches to two core members. They relay broadcasts to it, and act on its behalf wherever the member list is needed.
+ * attaches to two core members. They forward broadcasts to it, and act on its behalf wherever the member list is
+ * needed.
  *
  * The layer's commands are `send`, `find`, `count`, `answer`, `asker` and `gone`. The command `gone` waits until a
  * leaf's session has ended.

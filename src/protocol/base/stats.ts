@@ -64,7 +64,7 @@ export interface EngineStats {
   probesDoubted: number;
   /**
    * Protocol periods in which most unverified members (see UnverifiedMembers) did not answer. That suggests that
-   * somebody announces fake members.
+   * somebody announces spoofed members.
    */
   waryPeriods: number;
   /** Periodic work that was skipped because timers were late. */

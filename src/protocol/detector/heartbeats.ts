@@ -82,7 +82,7 @@ export class Heartbeats {
   }
 
   /** Stops sending heartbeats. Call this when we have no predecessor. */
-  rest(): void {
+  idle(): void {
     this.#own = undefined;
     this.offload?.rest();
   }

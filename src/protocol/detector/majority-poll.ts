@@ -81,7 +81,7 @@ export class MajorityPoll {
   readonly #probers: Probers;
   readonly #half: number;
   /**
-   * The factor that makes failed members count as silent voters, although only live members can be polled. It is the
+   * The factor that makes failed members count as silent probers, although only live members can be polled. It is the
    * cluster's recent peak size divided by the number of live members. `#lead` multiplies the number of asked probers by
    * it.
    */

@@ -100,7 +100,7 @@ export class Ring {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
     if (this.#isStale) this.findNeighbours();
-    if (this.#predecessor.slot < 0) this.heartbeats.rest();
+    if (this.#predecessor.slot < 0) this.heartbeats.idle();
     else this.heartbeats.send(nowMs, this.#predecessor);
   }
 
@@ -329,7 +329,7 @@ export class Ring {
     if (this.#hasWork(nowMs)) return false;
     this.#isAsleep = true;
     this.forgetNeighbours();
-    this.heartbeats.rest();
+    this.heartbeats.idle();
     this.#context.timers.cancel(this.#tickToken);
     this.#context.timers.cancel(this.#watchToken);
     return true;

@@ -91,7 +91,7 @@ export class Suspicions implements SuspicionTimers {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
-    // If the member is probably fake (see UnverifiedMembers), use a fixed duration that does not depend on
+    // If the member is probably spoofed (see UnverifiedMembers), use a fixed duration that does not depend on
     // confirmations. Spoofing creates so many suspects that nobody would confirm this suspicion, and it would last for
     // the maximum time.
     const fixedMs = unverified.isLikelySpoofed(slot)
@@ -190,8 +190,8 @@ export class Suspicions implements SuspicionTimers {
     stats.suspicionsExpired++;
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.#membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), causeOf({ evidence }));
-    // If the poll got no majority, many members have failed. They probably include the members that normally relay this
-    // dead declaration (SliceLeaders). So also send it directly to the probers that answered, which are alive.
+    // If the poll got no majority, many members have failed. They probably include the members that normally forward
+    // this dead declaration (SliceLeaders). So also send it directly to the probers that answered, which are alive.
     if (evidence === 0) poll?.announce();
   }
 

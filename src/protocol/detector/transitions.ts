@@ -118,7 +118,7 @@ export const SUSPICION = new StateMachine('suspicion', [
   // A prober has got an ack from the suspect. Only the suspect's own refutation can end a suspicion, so the stage stays
   // the same, and the prober passes the suspicion on to the suspect.
   ['verified', 'indirect ack', 'verified'],
-  // The verdict is postponed, because a refutation or votes of the majority poll may still be unread or in transit.
+  // The outcome is postponed, because a refutation or votes of the majority poll may still be unread or in transit.
   ['verified', 'deferral', 'verified'],
   ['unverified', 'deferral', 'unverified'],
   ['verified', 'timeout', 'dead'],

@@ -5,13 +5,13 @@ import type { Context } from '../table/context.ts';
 
 /**
  * A catch-up resends the deaths of the last RECENT_MS. This must cover the whole time for which a slice leader, which
- * relays updates to a group of members, was dead but not yet declared so. In an overloaded cluster that can be most of
- * a minute. The group learns of any older death only by repair on the ring, one member after the other.
+ * forwards updates to a group of members, was dead but not yet declared so. In an overloaded cluster that can be most
+ * of a minute. The group learns of any older death only by repair on the ring, one member after the other.
  */
 const RECENT_MS = 120_000;
 
 /**
- * Resends the recent deaths to members that missed them because their slice leader, the member that relays updates to
+ * Resends the recent deaths to members that missed them because their slice leader, the member that forwards updates to
  * them, was dead (protocol §24.4). Sending thousands of deaths takes several turns.
  */
 export class CatchUp {

@@ -102,7 +102,7 @@ export class RingRepair {
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
       // Compare no earlier than 2 x SETTLE_MS after our last change. One SETTLE_MS is for the successor to update its
-      // heartbeat. The other allows for it learning of the change later than we did, because the members that relay
+      // heartbeat. The other allows for it learning of the change later than we did, because the members that forward
       // updates (SliceLeaders) delay an update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
       this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);

@@ -48,13 +48,13 @@ export class Dissemination {
   }
 
   /**
-   * Relays an alive message, or an alive entry of a push/pull, about the member in `slot`. `change` is the change that
-   * it caused in the table.
+   * Forwards an alive message, or an alive entry of a push/pull, about the member in `slot`. `change` is the change
+   * that it caused in the table.
    *
-   * The relayed message carries the incarnation at which we accepted it, and the newest capability flags that we know.
-   * A message about our own name keeps its original flags, because it describes another process.
+   * The forwarded message carries the incarnation at which we accepted it, and the newest capability flags that we
+   * know. A message about our own name keeps its original flags, because it describes another process.
    */
-  relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
+  forwardAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
     const { config, kernels, members, unverified, timers } = this.#context;
     // Do not pass on a member that is likely spoofed. If it is real, any node that hears from it directly will announce
     // it with announceMember().
@@ -75,7 +75,7 @@ export class Dissemination {
    * Passes on a change that the table has merged without the engine (see FastMergedChanges), unless a later change has
    * replaced it.
    */
-  relayEntry(entry: JournalEntry, urgency: number): void {
+  forwardEntry(entry: JournalEntry, urgency: number): void {
     const { kernels, members, timers, unverified } = this.#context;
     const { slot, status } = entry;
     if (
@@ -92,10 +92,10 @@ export class Dissemination {
   }
 
   /**
-   * Like relayAlive(), for consecutive metadata changes in the table's list of changes. `first` is the index of the
+   * Like forwardAlive(), for consecutive metadata changes in the table's list of changes. `first` is the index of the
    * first change, and `slots` are their members. Returns false when the caller must encode each update separately.
    */
-  relayRun(first: number, slots: Int32Array): boolean {
+  forwardRun(first: number, slots: Int32Array): boolean {
     const { kernels, unverified } = this.#context;
     const route = this.#route(URGENCY.passedOn);
     if (this.#needsBytes(route)) return false;
@@ -112,10 +112,10 @@ export class Dissemination {
   }
 
   /**
-   * If this node relays urgent updates to a group of members (a slice, see SliceLeaders), sends that group an alive
+   * If this node forwards urgent updates to a group of members (a slice, see SliceLeaders), sends that group an alive
    * message about the member in `slot`.
    */
-  relayToSlice(slot: number): void {
+  forwardToSlice(slot: number): void {
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
     if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
   }

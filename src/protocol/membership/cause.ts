@@ -38,7 +38,7 @@ export const isStream = (source: number): boolean => source >= SOURCE.exchange;
  */
 export const isBulk = (source: number): boolean => source >= SOURCE.bulk;
 
-/** For each SOURCE, how urgently we spread the news that a member has joined. */
+/** For each SOURCE, how urgently we spread the update that a member has joined. */
 export const JOIN_URGENCY = [
   URGENCY.joinPassedOn,
   URGENCY.joinPassedOn,

@@ -60,7 +60,7 @@ export class FastMergedChanges {
     const { context, events, updates } = this.#parts;
     const { joinBurst, members, suspicionLog } = context;
     joinBurst.onGone(nowMs, entry.slot);
-    updates.relayEntry(entry, URGENCY.gonePassedOn);
+    updates.forwardEntry(entry, URGENCY.gonePassedOn);
     if (entry.status === STATUS.dead)
       suspicionLog.failed(entry.timeMs, members.textOf(entry.nameId), members.textOf(entry.accuser));
     events.onGone(entry, entry.evidence);
@@ -70,7 +70,7 @@ export class FastMergedChanges {
     const { events, suspicions, updates, urgent, watcher } = this.#parts;
     const { flags, prevStatus, slot } = entry;
     const urgency = isGone(prevStatus) ? URGENCY.joinPassedOn : URGENCY.passedOn;
-    updates.relayEntry(entry, urgent.covers(slot) ? urgency : URGENCY.none);
+    updates.forwardEntry(entry, urgent.covers(slot) ? urgency : URGENCY.none);
     if (isRefutation(flags)) suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
     events.onAlive(entry);
     watcher.onChange(nowMs, slot);

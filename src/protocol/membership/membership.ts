@@ -137,7 +137,7 @@ export class Membership {
     const end = first + count;
     // table.merge() overwrites the table's list of changes. If this call is nested in another merge, that list may
     // still hold changes that are marked for gossip, so queue their updates first.
-    this.#queue.relay();
+    this.#queue.forward();
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
       at += used;
@@ -264,7 +264,7 @@ export class Membership {
    * ourselves dead means that we leave.
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, cause = OWN): void {
-    this.#queue.relay();
+    this.#queue.forward();
     if (this.#context.kernels.table.accuse(nowMs, slot, kind, incarnation, cause.evidence) > 0)
       this.#applyChanges(nowMs, cause);
   }
@@ -301,7 +301,7 @@ export class Membership {
     // If the flag `stalled` or `state` has changed, forward it now to the members that rely on us for updates (our
     // slice, see SliceLeaders). Waiting for the member's gossip would not work: by then our table has the change, and
     // we forward only what is new.
-    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
+    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.forwardToSlice(slot);
   }
 
   /**
@@ -367,7 +367,7 @@ export class Membership {
     }
     this.#context.config.memberLog?.copy();
     if (count > 0) this.#watcher.afterChanges(nowMs);
-    this.#queue.relay();
+    this.#queue.forward();
     this.nameConflicts.flush(nowMs);
     return count - listed;
   }
@@ -400,7 +400,7 @@ export class Membership {
 
   /** Handles consecutive metadata changes in one batch. Returns false when they must be handled one by one. */
   #applyUpdates(nowMs: number, first: number, slots: Int32Array): boolean {
-    if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
+    if (slots.length === 0 || !this.#updates.forwardRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
     this.#events.onRun('update', slots);
     this.#watcher.onRun(nowMs, slots);
@@ -436,7 +436,7 @@ export class Membership {
       case CHANGE_KIND.alive:
         if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
         else if (isBulk(cause.source) && isGone(prevStatus)) this.#noteListed(nowMs, 1, cause);
-        else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
+        else if (record !== undefined) updates.forwardAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
         if (isRefutation(flags)) this.suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
@@ -491,7 +491,7 @@ export class Membership {
         break;
       case CHANGE_KIND.ext:
         if ((flags & CHANGE_FLAG.rebroadcast) !== 0 && record !== undefined)
-          updates.relayAlive(record, slot, incarnation, urgency, change);
+          updates.forwardAlive(record, slot, incarnation, urgency, change);
         this.#events.onRevised(slot, flags);
         break;
       default:

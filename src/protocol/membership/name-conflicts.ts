@@ -53,9 +53,9 @@ export class NameConflicts {
 
   /** Called when another member reports our name as alive at another address. */
   onContested(record: RecordView, slot: number, urgency: number): void {
-    // Relay the record instead of refuting it, until it is clear which of the two processes owns our name. A refutation
-    // would be reported as a name conflict by every member that lists the other address.
-    this.#updates.relayAlive(record, slot, this.#incarnationIn(record), urgency);
+    // Forward the record instead of refuting it, until it is clear which of the two processes owns our name. A
+    // refutation would be reported as a name conflict by every member that lists the other address.
+    this.#updates.forwardAlive(record, slot, this.#incarnationIn(record), urgency);
     this.report(record, STATUS.alive);
   }
 

@@ -56,7 +56,7 @@ export class Gate {
 
   /**
    * Returns the FAST_PATH bits of the messages that the member table may handle directly, without filter(). `leader` is
-   * the slot of our slice leader, the member that relays updates to us.
+   * the slot of our slice leader, the member that forwards updates to us.
    *
    * With `allowedCidrs`, joins are excluded. Other messages concern live members, whose addresses were checked already.
    *

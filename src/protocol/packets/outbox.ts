@@ -173,7 +173,8 @@ export class Outbox {
   }
 
   #sendAlone(buffer: OutboxBuffer, index: number, flags: number): Transmit {
-    if ((flags & SEND.again) === 0) buffer.encoded = this.#envelope.encode(messageOn(buffer, index), (flags & SEND.crc) !== 0);
+    if ((flags & SEND.again) === 0)
+      buffer.encoded = this.#envelope.encode(messageOn(buffer, index), (flags & SEND.crc) !== 0);
     return { to: buffer.addresses[index] as Address, bytes: buffer.encoded };
   }
 

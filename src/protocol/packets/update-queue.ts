@@ -21,7 +21,7 @@ export class UpdateQueue {
   #records: PacketCodec | undefined;
   /**
    * A range of indexes in the member table's list of changes: [#markedFrom, #markedEnd). It covers every change that is
-   * waiting to be passed on, that is, marked by mark() but not yet queued by relay().
+   * waiting to be passed on, that is, marked by mark() but not yet queued by forward().
    */
   #markedFrom = 0;
   #markedEnd = 0;
@@ -56,7 +56,7 @@ export class UpdateQueue {
    * afterwards.
    */
   open(): number {
-    this.relay();
+    this.forward();
     const { queue } = this.#context.kernels;
     const itemCapacity = queueCounter(queue, 'stagingCapacity');
     if (this.#staged >= itemCapacity || this.#inTop + BLOCK_BYTES_MAX > queue.inBytes) this.flush();
@@ -88,7 +88,7 @@ export class UpdateQueue {
     this.#markedEnd = 0;
   }
 
-  /** Marks a change, so that relay() queues its update. `transmits` is the update's initial transmit count. */
+  /** Marks a change, so that forward() queues its update. `transmits` is the update's initial transmit count. */
   mark(change: ChangeView, transmits: number): void {
     change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;
@@ -98,19 +98,19 @@ export class UpdateQueue {
    * Queues the updates for the changes passed to mark(), in one kernel call. Call this before the member table
    * overwrites its list of changes.
    */
-  relay(): void {
+  forward(): void {
     const codec = this.#records;
     if (codec === undefined || this.#markedFrom >= this.#markedEnd) return;
     this.flush();
     const end = this.#markedEnd;
-    let next = this.#relayFrom(codec, this.#markedFrom, false);
+    let next = this.#forwardFrom(codec, this.#markedFrom, false);
     this.#markedFrom = end;
     while (next < end && this.#ensureCapacity(end - next, (end - next) * UPDATE_BYTES + BLOCK_BYTES_MAX))
-      next = this.#relayFrom(codec, next, false);
-    if (next < end) this.#relayFrom(codec, next, true);
+      next = this.#forwardFrom(codec, next, false);
+    if (next < end) this.#forwardFrom(codec, next, true);
   }
 
-  #relayFrom(codec: PacketCodec, first: number, mayEvict: boolean): number {
+  #forwardFrom(codec: PacketCodec, first: number, mayEvict: boolean): number {
     const { queue, table } = this.#context.kernels;
     this.#mayHoldUpdates = true;
     const next = queue.relay(table, codec, first, mayEvict);

@@ -29,7 +29,7 @@ export class CalmChecker implements Checker {
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
     if (this.#since === undefined || !('member' in event) || event.type === 'probe') return;
-    // Ignore events about a member that is not a simulated node, and so was invented by a forged message. Some nodes
+    // Ignore events about a member that is not a simulated node, and so was spoofed by a forged message. Some nodes
     // may list such a member as dead and others as left, and their next exchange then causes an event.
     if (!this.#since.nodes.has(event.member.name)) return;
     throw new Error(

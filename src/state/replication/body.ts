@@ -12,7 +12,7 @@
  *                 count, (place, time of the last deletion) ...; none when the checksums are equal
  *   endsWanted    owners whose end the sender has not seen (owner-expiry.ts); only to a member with MAPS_BIT
  *   ends          when these owners have ended
- *   relayed       as rumors, for the receiver to send to all (spreader.ts); only to a member with MAPS_BIT
+ *   forwarded     as rumors, for the receiver to send to all (spreader.ts); only to a member with MAPS_BIT
  *
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...
@@ -36,7 +36,7 @@ export const BODY = {
   purged: 7,
   endsWanted: 8,
   ends: 9,
-  relayed: 10,
+  forwarded: 10,
 } as const;
 
 /**

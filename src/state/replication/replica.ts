@@ -304,8 +304,8 @@ export class Replica {
       case BODY.rumors:
         this.#hear({ nowMs, peer: from, by: 'gossip' }, body);
         break;
-      case BODY.relayed:
-        this.#hear({ nowMs, peer: from, by: 'relay' }, body);
+      case BODY.forwarded:
+        this.#hear({ nowMs, peer: from, by: 'forward' }, body);
         break;
       case BODY.want:
         this.#sendWanted(from, body);

@@ -15,8 +15,8 @@ const PACKETS_MAX = 16;
  */
 const DIRECT_MAX = 32;
 /**
- * The receiver list for a large cluster. The name '' addresses our own engine, which relays the records to all members
- * through the slice leaders (protocol/fast/slice-leaders.ts).
+ * The receiver list for a large cluster. The name '' addresses our own engine, which forwards the records to all
+ * members through the slice leaders (protocol/fast/slice-leaders.ts).
  */
 const SLICES = [''];
 /** A record is gossiped RETRANSMIT_MULT * log10(n) times, as in SWIM; 4 is memberlist's value. */
@@ -48,11 +48,11 @@ export interface SpreaderOptions {
 export interface Arrival {
   readonly nowMs: number;
   readonly peer: string;
-  readonly by: 'slices' | 'gossip' | 'exchange' | 'relay';
+  readonly by: 'slices' | 'gossip' | 'exchange' | 'forward';
 }
 
 interface SpreaderPort {
-  /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.relayed or RECORDS. */
+  /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.forwarded or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Called when too many records were waiting, so that some were left to anti-entropy. */
   overflowed(): void;
@@ -129,7 +129,7 @@ export class Spreader {
     const writer = nodeOf(this.#store.table.writer(slot));
     const isOurs = isOrigin || writer === this.#store.node;
     this.#hub.confirm(slot);
-    if (arrival?.by === 'slices' || arrival?.by === 'relay') this.#hub.noteWriter(arrival.nowMs, writer);
+    if (arrival?.by === 'slices' || arrival?.by === 'forward') this.#hub.noteWriter(arrival.nowMs, writer);
     // The writer of a record sends it to the other zones itself. Each zone gets REMOTE_COPIES copies, in case one is
     // lost.
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
@@ -152,8 +152,8 @@ export class Spreader {
   }
 
   /**
-   * Cancels our own sending of the record in this slot. Call it when the record has been relayed to all members already
-   * (through the slice leaders, see protocol/fast/slice-leaders.ts).
+   * Cancels our own sending of the record in this slot. Call it when the record has been forwarded to all members
+   * already (through the slice leaders, see protocol/fast/slice-leaders.ts).
    */
   noteSent(slot: number): void {
     if (!this.isRepaired) return;
@@ -214,7 +214,7 @@ export class Spreader {
     if (hub !== undefined) this.#hub.expect(nowMs, this.#once.slots());
     const to = hub !== undefined ? [hub] : near.size > DIRECT_MAX ? SLICES : near.names;
     this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
-      this.#port.send(to, hub === undefined ? RECORDS : BODY.relayed, packet),
+      this.#port.send(to, hub === undefined ? RECORDS : BODY.forwarded, packet),
     );
   }
 
@@ -229,7 +229,7 @@ export class Spreader {
   }
 
   /**
-   * True when we have to spread a record in our zone. That is so when it was relayed to us as the hub (hub-route.ts),
+   * True when we have to spread a record in our zone. That is so when it was forwarded to us as the hub (hub-route.ts),
    * or came from another zone.
    *
    * It is also so when its writer gossips it to us and is not a known peer yet, because that writer may be in another
@@ -237,7 +237,7 @@ export class Spreader {
    */
   #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
     return (
-      by === 'relay' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))
+      by === 'forward' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))
     );
   }
 
