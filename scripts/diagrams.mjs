@@ -216,7 +216,7 @@ function sources(dir) {
     );
 }
 
-/** What news does to a member that is known: every combination is put to the rules that the table uses. */
+/** What an update does to a member that is known: every combination is put to the rules that the table uses. */
 async function memberStates() {
   const [{ supersedes, PRECEDENCE }, { STATUS }] = await Promise.all(
     ['kernels/js/precedence', 'wire/constants'].map((path) => import(`../modules/${path}.js`)),
@@ -224,17 +224,17 @@ async function memberStates() {
   const edges = new Map();
   const known = 5;
   for (const [from, status] of Object.entries(STATUS)) {
-    for (const [news, newStatus] of Object.entries(STATUS)) {
+    for (const [update, newStatus] of Object.entries(STATUS)) {
       const accepted = ['lower', 'the same', 'a higher'].filter(
         (_, i) => supersedes(status, known, newStatus, known - 1 + i, 0) === PRECEDENCE.accept,
       );
       if (accepted.length === 0) continue;
-      if (from === news) continue;
+      if (from === update) continue;
       const when = accepted
         .map((name) => ({ lower: '<', 'the same': '=', 'a higher': '>' })[name])
         .reverse()
         .join(' or ');
-      edges.set(`${from} ${news}`, `${news}, ${when}`);
+      edges.set(`${from} ${update}`, `${update}, ${when}`);
     }
   }
   const color = { alive: '#2e7d32', suspect: '#b26a00', dead: '#b71c1c', left: '#546e7a' };

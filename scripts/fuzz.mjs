@@ -20,9 +20,9 @@ import {
   availableBackends,
   CodecTarget,
   EngineTarget,
+  EnvelopeTarget,
   Finding,
   REASONS,
-  EnvelopeTarget,
   StreamTarget,
 } from './fuzz/targets.mjs';
 

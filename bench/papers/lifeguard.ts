@@ -16,11 +16,11 @@ interface Job {
 
 interface Result {
   readonly job: Job;
-  /** Number of verdicts about healthy members, at all members and at healthy ones. */
+  /** Number of dead declarations of healthy members, at all members and at healthy ones. */
   readonly falsePositives: number;
   readonly falseAtHealthy: number;
   /**
-   * Times from the start of the anomaly, ms: the first verdict about each slow member at a healthy one, and
+   * Times from the start of the anomaly, ms: the first dead declaration of each slow member at a healthy one, and
    * until all healthy ones had it.
    */
   readonly firstMs: number[];

@@ -19,9 +19,9 @@ interface Result {
   readonly job: Job;
   /** The thresholds of the formulas, in the order of PUBLISHED. */
   readonly crossings: number[];
-  /** Time from a crash to the first verdict, ms. */
+  /** Time from a crash to the first dead declaration, ms. */
   readonly firstMs: number[];
-  /** Number of live members that were declared dead (first verdicts), and the number of member-hours. */
+  /** Number of live members that were declared dead (first declarations), and the number of member-hours. */
   readonly mistakes: number;
   readonly hours: number;
   readonly packetsPerSecond: number;
@@ -68,7 +68,7 @@ function crossing(of: (x: number) => number, level: number, high: number): numbe
 function crossings(): number[] {
   // Heartbeats of 1 s until the start values are gone.
   const window = new ArrivalWindow(0, 1000, 10);
-  for (let beat = 1; beat <= 20; beat++) window.heartbeat(1000 * beat, 4000);
+  for (let heartbeat = 1; heartbeat <= 20; heartbeat++) window.heartbeat(1000 * heartbeat, 4000);
   const akka = (seconds: number): number =>
     phiLogistic(1000 * seconds, window.meanMs + 3000, Math.max(100, window.sdMs));
   const normal = (level: number): number => crossing((y) => phiNormal(y, 0, 1), level, 20);
@@ -91,20 +91,20 @@ function faults(job: Extract<Job, { kind: 'faults' }>): Omit<Result, 'crossings'
   let crashed = '';
   let crashMs = 0;
   const firstMs: number[] = [];
-  /** Several verdicts about one member belong together, and only the first counts. */
-  const lastVerdict = new Map<string, number>();
+  /** Several dead declarations of one member belong together, and only the first counts. */
+  const lastDeclaration = new Map<string, number>();
   sim.check({
     name: 'verdicts',
     event: (_, event, nowMs) => {
       if (event.type !== 'dead') return;
       const { name } = event.member;
       if (name === crashed) {
-        if (firstMs.length < crashes && lastVerdict.get(name) !== crashMs) firstMs.push(nowMs - crashMs);
-        lastVerdict.set(name, crashMs);
+        if (firstMs.length < crashes && lastDeclaration.get(name) !== crashMs) firstMs.push(nowMs - crashMs);
+        lastDeclaration.set(name, crashMs);
         return;
       }
-      if (nowMs - (lastVerdict.get(name) ?? Number.NEGATIVE_INFINITY) > 10_000) mistakes++;
-      lastVerdict.set(name, nowMs);
+      if (nowMs - (lastDeclaration.get(name) ?? Number.NEGATIVE_INFINITY) > 10_000) mistakes++;
+      lastDeclaration.set(name, nowMs);
     },
   });
   const packets = sim.packetsSent;

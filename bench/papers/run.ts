@@ -78,9 +78,9 @@ async function run(experiment: AnyExperiment): Promise<(typeof done)[number]> {
   process.stdout.write(pc.dim(`  Source: ${experiment.source}. ${experiment.method}\n`));
   for (const { what, published, measured, tolerance, note, isPass } of report.rows) {
     if (!isPass) misses++;
-    const verdict = isPass ? pc.green('pass') : pc.red('miss');
+    const outcome = isPass ? pc.green('pass') : pc.red('miss');
     process.stdout.write(
-      `  ${verdict}  ${what.padEnd(66)} ${measured.padStart(10)}  published ${published} (${tolerance})${isPass || !note ? '' : `: ${note}`}\n`,
+      `  ${outcome}  ${what.padEnd(66)} ${measured.padStart(10)}  published ${published} (${tolerance})${isPass || !note ? '' : `: ${note}`}\n`,
     );
   }
   for (const line of report.lines ?? []) process.stdout.write(`  ${line}\n`);

@@ -48,7 +48,7 @@ function detect({ nodes, crashes, seed }: Extract<Job, { kind: 'detection' }>): 
  * Some members crash at once. Returns the times at which each survivor declared each of them dead, ms, in
  * order.
  */
-function verdicts({ nodes, crashes }: Extract<Job, { kind: 'verdicts' }>): number[] {
+function declarations({ nodes, crashes }: Extract<Job, { kind: 'verdicts' }>): number[] {
   const sim = settled(nodes, { seed: 1 }, 2000);
   const times: number[] = [];
   const startMs = sim.nowMs;
@@ -78,7 +78,7 @@ function load({ nodes, periods }: { nodes: number; periods: number }): number {
   return (sim.packetsSent - before) / nodes / periods;
 }
 
-function walk({ nodes, periods }: { nodes: number; periods: number }): number[] {
+function roundRobin({ nodes, periods }: { nodes: number; periods: number }): number[] {
   const sim = settled(nodes, { tuning: { ...PROBES_ONLY, probeEvents: true } }, 0);
   const last = new Map<string, number>();
   const gaps: number[] = [];
@@ -148,11 +148,11 @@ export const swim: Experiment<Job, Result> = {
       case 'detection':
         return { job, times: detect(job), value: 0 };
       case 'verdicts':
-        return { job, times: verdicts(job), value: 0 };
+        return { job, times: declarations(job), value: 0 };
       case 'load':
         return { job, times: [], value: load(job) };
       case 'walk':
-        return { job, times: walk(job), value: 0 };
+        return { job, times: roundRobin(job), value: 0 };
       case 'false':
         return { job, times: [], value: falseAlarms(job) };
     }

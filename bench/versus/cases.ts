@@ -65,14 +65,14 @@ const membership = (backend: Backend, inputs: VersusInputs) => new KernelMembers
 
 const relaying = (backend: Backend, inputs: VersusInputs) => new RelayingMembership(backend, inputs.body.length);
 
-function packetCase(id: string, title: string, news: boolean, targets: readonly Target[]): VersusCase {
+function packetCase(id: string, title: string, updates: boolean, targets: readonly Target[]): VersusCase {
   return {
     id,
     title,
     operations: PACKETS * RECORDS_PER_PACKET,
     targets,
-    kernels: (backend, inputs) => packets(membership(backend, inputs), inputs, news),
-    plain: (inputs) => packets(plainMembership(), inputs, news),
+    kernels: (backend, inputs) => packets(membership(backend, inputs), inputs, updates),
+    plain: (inputs) => packets(plainMembership(), inputs, updates),
     program: 'memberlist',
   };
 }
@@ -120,7 +120,7 @@ function nodeCase(id: string, title: string, learn: (node: WholeNode) => void): 
     title,
     operations: 1,
     targets: [{ who: 'native', factor: 10, than: 'memberlist' }],
-    // The received bytes, and once more as rows and as news.
+    // The received bytes, and once more as rows and as updates.
     floor: { copy: 3 * MEMBERS * NODE_STATE_BYTES },
     kernels: (backend, inputs) => {
       const node = new WholeNode(backend, inputs);
@@ -131,7 +131,7 @@ function nodeCase(id: string, title: string, learn: (node: WholeNode) => void): 
   };
 }
 
-/** News in a smaller cluster, beside a library for such clusters. */
+/** Updates in a smaller cluster, beside a library for such clusters. */
 function smallCase(members: number, factor: number): VersusCase {
   return {
     id: `node-news-${members}`,

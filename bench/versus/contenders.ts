@@ -139,16 +139,16 @@ export function intoEmpty(fresh: () => Membership, inputs: VersusInputs): Versus
 
 /**
  * All packets of a set, one call for each. With `news` they are changed before each run, so that they are
- * news.
+ * new.
  */
-export function packets(membership: Membership, inputs: VersusInputs, news: boolean): VersusSubject {
+export function packets(membership: Membership, inputs: VersusInputs, updates: boolean): VersusSubject {
   membership.mergeBody(inputs.body);
   let generation = -1;
   const set = () => inputs.packets[generation & 1] as readonly Uint8Array[];
   return {
     before: () => {
       membership.drain?.();
-      if (!news && generation >= 0) return;
+      if (!updates && generation >= 0) return;
       generation++;
       stamp(set(), generation);
     },

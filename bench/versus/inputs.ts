@@ -22,7 +22,7 @@ const QUEUED = 1000;
 export const PACKET_BYTES = 1400;
 /** Members in the list for other programs. */
 const LISTED = 1000;
-/** Incarnation in the tables before the news. Below 128, so it needs one byte. */
+/** Incarnation in the tables before the updates. Below 128, so it needs one byte. */
 const INCARNATIONS = 64;
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 
@@ -34,7 +34,7 @@ export interface VersusInputs {
   readonly header: Uint8Array;
   /**
    * Two sets of compounds with ten messages each, about the same members, alive and suspect alternating. A
-   * member that is accused in one set refutes in the other. stamp() makes all of them news.
+   * member that is accused in one set refutes in the other. stamp() makes all of them new.
    */
   readonly packets: readonly [readonly Uint8Array[], readonly Uint8Array[]];
   /** 1,000 messages of 40 to 120 bytes. */
@@ -67,7 +67,7 @@ export function writeInputs(inputs: VersusInputs, dir: string): void {
 }
 
 /**
- * Makes every message in the packets news of this generation. An alive message raises the incarnation, a
+ * Makes every message in the packets an update of this generation. An alive message raises the incarnation, a
  * suspect message uses the known one.
  */
 export function stamp(packets: readonly Uint8Array[], generation: number): void {
@@ -116,7 +116,7 @@ function makePackets(members: number, parity: number): Uint8Array[] {
   return Array.from({ length: packets }, (_, packet) =>
     compound(
       Array.from({ length: RECORDS_PER_PACKET }, (_, i) => {
-        // Spread over the cluster, like real news.
+        // Spread over the cluster, like real updates.
         const id = (packet * RECORDS_PER_PACKET + i) * (members / (packets * RECORDS_PER_PACKET));
         return i % 2 === parity ? alive(id) : suspect(id);
       }),
@@ -124,7 +124,7 @@ function makePackets(members: number, parity: number): Uint8Array[] {
   );
 }
 
-/** The same profile as in the body. So it is news, but not a new address. */
+/** The same profile as in the body. So it is an update, but not a new address. */
 function alive(id: number): Uint8Array {
   const { name, addr, port, meta, vsn } = member(id);
   return written((out) => encodeAlive(out, 0, { node: name, addr, port, meta, vsn, incarnation: 0xffffffff }));

@@ -1,5 +1,5 @@
 /**
- * A whole node: everything that a GossipEngine does with what it receives. It decodes and merges, queues news
+ * A whole node: everything that a GossipEngine does with what it receives. It decodes and merges, queues updates
  * for gossip, starts and ends suspicions, counts, and tells its layers. Nobody listens for events about
  * members, as with memberlist, which has no event delegate here.
  */

@@ -1,5 +1,5 @@
 /**
- * Decoding and merging together with the next steps in an engine: the news is encoded again and queued for
+ * Decoding and merging together with the next steps in an engine: the updates are encoded again and queued for
  * gossip. memberlist does all of it in one function, so its number is the same in both rows.
  */
 import type { Backend } from '../../src/kernels/backend.ts';
@@ -46,8 +46,8 @@ export class RelayingMembership extends KernelMembership {
     const count = table.u32[TABLE.outCount >>> 2] as number;
     for (let i = 0; i < count; i++) {
       const change = table.outOffset + i * CHANGE.stride;
-      const isNews = ((table.u8[change + CHANGE.flags] as number) & CHANGE_FLAG.rebroadcast) !== 0;
-      table.u32[(change + CHANGE.update) >>> 2] = isNews ? 1 : 0;
+      const isUpdate = ((table.u8[change + CHANGE.flags] as number) & CHANGE_FLAG.rebroadcast) !== 0;
+      table.u32[(change + CHANGE.update) >>> 2] = isUpdate ? 1 : 0;
     }
     this.#queue.relay(table, codec, 0, true);
   }

@@ -77,13 +77,13 @@ function reached(targets: readonly Target[], result: VersusResult): string {
     .map((target) => {
       if (target.atMostNs !== undefined) {
         const median = result.timings[target.who]?.medianNs;
-        return median === undefined ? 'not measured' : verdict(duration(median), median <= target.atMostNs);
+        return median === undefined ? 'not measured' : outcome(duration(median), median <= target.atMostNs);
       }
       const times = ratio(result, target.who, target.than ?? 'memberlist');
       if (times === undefined) return 'not measured';
       if (target.atMostTimes !== undefined)
-        return verdict(`${(1 / times).toFixed(1)}x`, 1 / times <= target.atMostTimes);
-      return verdict(`${times.toFixed(1)}x`, times >= (target.factor ?? 1));
+        return outcome(`${(1 / times).toFixed(1)}x`, 1 / times <= target.atMostTimes);
+      return outcome(`${times.toFixed(1)}x`, times >= (target.factor ?? 1));
     })
     .join('; ');
 }
@@ -92,10 +92,10 @@ function reached(targets: readonly Target[], result: VersusResult): string {
 function compared(bytes: VersusResult['bytes'], { who, than = 'memberlist', atMostTimes = 1 }: Target): string {
   const [own, other] = [bytes[who], bytes[than]];
   if (!own || !other) return 'not measured';
-  return verdict(`${(own / other).toFixed(1)}x`, own <= atMostTimes * other);
+  return outcome(`${(own / other).toFixed(1)}x`, own <= atMostTimes * other);
 }
 
-function verdict(text: string, held: boolean): string {
+function outcome(text: string, held: boolean): string {
   return held ? text : `**missed**: ${text}`;
 }
 

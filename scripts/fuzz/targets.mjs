@@ -222,7 +222,7 @@ export class EngineTarget {
 
   run(inputs) {
     for (let i = 0; i < 16; i++) {
-      // Newcomers of whom a stranger tells have to answer first, so half of the packets come from a member.
+      // Newcomers that an unknown sender announces have to answer first, so half of the packets come from a member.
       const from =
         inputs.below(2) === 0 ? OWN_ADDRESS : { ip: Uint8Array.of(10, 0, 1, inputs.below(HOSTS)), port: 7946 };
       if (inputs.below(8) === 0) this.#stream(inputs, from);

@@ -67,10 +67,10 @@ try {
   const findings = await playShards(testbed, say);
   console.log(`\n${''.padEnd(60)}promised  happened`);
   for (const { stage, what, limit, measured } of findings) {
-    const verdict = measured <= limit ? 'kept  ' : 'BROKEN';
+    const outcome = measured <= limit ? 'kept  ' : 'BROKEN';
     const promised = limit > 0 ? `<= ${limit}` : '0';
     console.log(
-      `${verdict}  ${stage.padEnd(17)}${what.padEnd(35)}${promised.padStart(8)}${String(measured).padStart(10)}`,
+      `${outcome}  ${stage.padEnd(17)}${what.padEnd(35)}${promised.padStart(8)}${String(measured).padStart(10)}`,
     );
     if (measured > limit) process.exitCode = 1;
   }

@@ -38,7 +38,7 @@ test.runIf(canNotify).each([
     expect(env).toEqual({ HOME: '/' });
     systemd.ready(context);
     expect([await next(), await next(), await next()]).toEqual(['READY=1', 'WATCHDOG=1', 'STATUS=members: 2']);
-    // The next beat comes from the timer.
+    // The next heartbeat comes from the timer.
     expect(await next()).toBe('WATCHDOG=1');
     systemd.stop();
     systemd.reloading();
@@ -46,8 +46,8 @@ test.runIf(canNotify).each([
     systemd.stopping();
     const rest: string[] = [];
     while (rest.at(-1) !== 'STOPPING=1') rest.push(await next());
-    const news = rest.filter((message) => message !== 'WATCHDOG=1');
-    expect(news).toEqual([expect.stringMatching(/^RELOADING=1\nMONOTONIC_USEC=\d+$/), 'READY=1', 'STOPPING=1']);
+    const updates = rest.filter((message) => message !== 'WATCHDOG=1');
+    expect(updates).toEqual([expect.stringMatching(/^RELOADING=1\nMONOTONIC_USEC=\d+$/), 'READY=1', 'STOPPING=1']);
   } finally {
     python.kill();
   }

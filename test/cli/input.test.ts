@@ -87,7 +87,7 @@ test('register --file reads what --config reads', async () => {
   });
 });
 
-test("config check and the start give the same verdict, also with Consul's -config-dir", async () => {
+test("config check and the start give the same outcome, also with Consul's -config-dir", async () => {
   const check = await run('config', 'check', `-config-file=${sample('good-but-refused.json')}`);
   const start = await run('agent', '--alone', '-bind', '127.0.0.1:0', '-config-dir', sample('good-but-refused.json'));
   expect([check.code, start.code, start.output]).toEqual([1, 2, `hearsay: ${check.output}`]);

@@ -43,7 +43,7 @@ it.each(['beside its socket', 'in its data folder'])('an agent remembers its mem
   expect((await answer.json()).map(({ Node }) => Node.Node)).toEqual(['web']);
 });
 
-it('an agent does not join a stranger at the address of a former member', async () => {
+it('an agent does not join an unknown node at the address of a former member', async () => {
   const web = await runBesideWeb();
   const { address } = web.self;
   await web.stop();

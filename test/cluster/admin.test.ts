@@ -11,7 +11,7 @@ it('pingAt() reaches a node of another cluster, but only by its own name', async
   await expect(a.admin.pingAt('b', 'nowhere')).rejects.toThrow('address: expected "ip:port", got "nowhere"');
 });
 
-it('a cluster tells an operator whether all agree, who answers, how news spreads and why a member failed', async () => {
+it('a cluster tells an operator if all agree, who answers, how updates spread and why a member failed', async () => {
   const [a, b, c] = await startNodes(['a', 'b', 'c']);
   await expect.poll(() => a.admin.agreement()).toMatchObject({ asked: 2, answered: 2, same: 2, behind: [] });
   const { answered, missing } = await a.admin.reachability();

@@ -16,7 +16,7 @@ test.each([
   const a = await Cluster.start({ ...options, name: 'a' });
   const b = await Cluster.start({ ...options, name: 'b', seeds: [a.self.address], meta: 'of b' });
   try {
-    // Change something, so that every exchange has news.
+    // Change something, so that every exchange has updates.
     for (let i = 0; ; i++) {
       await a.setMeta(`${i}`);
       const { engine } = await a.stats();

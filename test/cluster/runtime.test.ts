@@ -216,7 +216,7 @@ describe('the host of an engine', () => {
     ]);
   });
 
-  it('a warning is repeated only when it has changed, and less and less often, however many strangers send', async () => {
+  it('a warning is repeated only when changed, and ever less often, however many unknown senders send', async () => {
     useVirtualTime();
     const lines: string[] = [];
     const { made, transport } = host({ label: 'ours' }, { log: (_, __, message, code) => code && lines.push(message) });
@@ -244,7 +244,7 @@ describe('the host of an engine', () => {
     expect(lines).toEqual([expect.stringContaining('net.core.rmem_max')]);
   });
 
-  it('name conflicts that somebody invents are not reported, and cause a limited number of pings', async () => {
+  it('name conflicts that somebody spoofs are not reported, and cause a limited number of pings', async () => {
     const conflicts: GossipEvent[] = [];
     const lines: string[] = [];
     const { made, transport } = host(

@@ -3,12 +3,12 @@ import { findMember, walk } from '../../src/dashboard/field/find.ts';
 import { layField, memberAt, spotOf } from '../../src/dashboard/field/layout.ts';
 import { orderMembers } from '../../src/dashboard/field/order.ts';
 import { Members } from '../../src/dashboard/state/members.ts';
-import { InventedCluster } from './invented/cluster.ts';
 import { membersNamed } from './named.ts';
+import { SyntheticCluster } from './synthetic/cluster.ts';
 
 const WINDOW = { width: 1000, height: 640, ratio: 1 };
 const sized = (size: number): Members => {
-  const { members, dictionaries } = new InventedCluster(size, 1e12).snapshot(1e12);
+  const { members, dictionaries } = new SyntheticCluster(size, 1e12).snapshot(1e12);
   return new Members(members, dictionaries);
 };
 

@@ -4,7 +4,7 @@ import { Follower, SILENCE_MS, type Source } from '../../src/dashboard/state/fol
 import { type Health, headline } from '../../src/dashboard/state/health.ts';
 import { Picture } from '../../src/dashboard/state/picture.ts';
 import { formatRoute, parseRoute } from '../../src/dashboard/state/route.ts';
-import { InventedCluster } from './invented/cluster.ts';
+import { SyntheticCluster } from './synthetic/cluster.ts';
 
 const START = 1_800_000_000_000;
 
@@ -112,7 +112,7 @@ describe('following an agent', () => {
 
 describe('the picture of the cluster', () => {
   test('a snapshot with all changes since says the same as a new snapshot', () => {
-    const cluster = new InventedCluster(300, START);
+    const cluster = new SyntheticCluster(300, START);
     let picture = new Picture(cluster.snapshot(START));
     let now = START;
     for (; now < START + 600_000; now += 500) picture = picture.after(cluster.change(now));
@@ -127,7 +127,7 @@ describe('the picture of the cluster', () => {
   });
 
   test('members that join, one after the other, are known by their names, zones and services', () => {
-    let { members } = new Picture(new InventedCluster(3, START).snapshot(START));
+    let { members } = new Picture(new SyntheticCluster(3, START).snapshot(START));
     for (const name of ['late', 'later']) {
       members = members.after({
         run: '',
@@ -152,7 +152,7 @@ describe('the picture of the cluster', () => {
   });
 
   test('joins and ends are counted by minutes', () => {
-    const cluster = new InventedCluster(3, START);
+    const cluster = new SyntheticCluster(3, START);
     let picture = new Picture(cluster.snapshot(START));
     picture = picture.after({
       run: '',

@@ -202,14 +202,14 @@ describe('a stream that somebody opened', () => {
 
   it('a few bytes get all rows only when they come from the host of a member', async () => {
     const { made, streams } = node(50);
-    const [member, stranger] = [new Caller(1), new Caller(77)];
-    for (const caller of [member, stranger]) {
+    const [member, unknownSender] = [new Caller(1), new Caller(77)];
+    for (const caller of [member, unknownSender]) {
       new AcceptedStream(caller, streams);
       caller.say(encodeSync(OPENING));
     }
-    await stranger.untilEnded();
+    await unknownSender.untilEnded();
     await vi.waitUntil(() => member.received.length === 1);
-    expect([stranger.received.length, made.engine.stats.answersRefused]).toEqual([0, 1]);
+    expect([unknownSender.received.length, made.engine.stats.answersRefused]).toEqual([0, 1]);
   });
 
   it('the memory of an answer is free again when the system has taken it', async () => {

@@ -19,9 +19,9 @@ export function playSkirmish(seed: number): void {
   sim.joinAll();
   const lossy = (isHit: (hop) => boolean) => {
     const [ratio, hitsStreams] = [pick(1, 1, 0.7), pick(true, false)];
-    const verdict = pick('drop', 'drop', { delayMs: 100 }, { delayMs: 400 });
+    const outcome = pick('drop', 'drop', { delayMs: 100 }, { delayMs: 400 });
     return sim.rule((hop, luck) =>
-      isHit(hop) && (hitsStreams || hop.kind === 'packet') && luck.unit() < ratio ? verdict : undefined,
+      isHit(hop) && (hitsStreams || hop.kind === 'packet') && luck.unit() < ratio ? outcome : undefined,
     );
   };
   const faults = [

@@ -54,7 +54,7 @@ export interface Transition {
 const LEAVE = 'dead at 5 from itself (leave)';
 
 /**
- * What memberlist does with each piece of news (test/vectors/state-machine.json), and in one case what
+ * What memberlist does with each update (test/vectors/state-machine.json), and in one case what
  * hearsay does: a dead member becomes left when its own leave arrives. memberlist keeps it dead
  * (docs/internals/protocol.md §19).
  */

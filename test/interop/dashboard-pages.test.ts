@@ -5,23 +5,23 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { VIEWS } from '../../src/dashboard/state/route.ts';
 import { accessibilityComplaints, type Look, openBrowser, openPage } from '../dashboard/browser.ts';
-import { InventedCluster } from '../dashboard/invented/cluster.ts';
-import { type InventedServer, serveInvented } from '../dashboard/invented/server.ts';
+import { SyntheticCluster } from '../dashboard/synthetic/cluster.ts';
+import { type SyntheticServer, serveSynthetic } from '../dashboard/synthetic/server.ts';
 
 const DASHBOARD = fileURLToPath(new URL('../../dist/dashboard', import.meta.url));
 const SIZES = [1, 3, 300, 10_000];
 
-describe('the dashboard in Chromium, with an invented cluster', () => {
+describe('the dashboard in Chromium, with a synthetic cluster', () => {
   let browser: Browser;
-  const clusters = new Map<number, { readonly cluster: InventedCluster; readonly server: InventedServer }>();
+  const clusters = new Map<number, { readonly cluster: SyntheticCluster; readonly server: SyntheticServer }>();
   const pages: Page[] = [];
   let complaints: (readonly string[])[] = [];
 
   beforeAll(async () => {
     browser = await openBrowser();
     for (const size of SIZES) {
-      const cluster = new InventedCluster(size, Date.now());
-      clusters.set(size, { cluster, server: await serveInvented(cluster, DASHBOARD) });
+      const cluster = new SyntheticCluster(size, Date.now());
+      clusters.set(size, { cluster, server: await serveSynthetic(cluster, DASHBOARD) });
     }
   });
   afterAll(async () => {
@@ -35,7 +35,7 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
     expect(all).toEqual([]);
   });
 
-  const serverOf = (size: number) => clusters.get(size) as { cluster: InventedCluster; server: InventedServer };
+  const serverOf = (size: number) => clusters.get(size) as { cluster: SyntheticCluster; server: SyntheticServer };
   async function open(size: number, hash: string, look?: Look): Promise<Page> {
     const { server } = serverOf(size);
     const opened = await openPage(browser, `${server.url}#${hash}`, look);
@@ -78,10 +78,10 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
   });
 
   test('long names of members push nothing aside', async () => {
-    const cluster = new InventedCluster(3, Date.now());
+    const cluster = new SyntheticCluster(3, Date.now());
     for (const member of cluster.members)
       Object.assign(member, { name: `recommendations-7f9c6d8b5c-x2x4z.${member.name}.internal` });
-    const server = await serveInvented(cluster, DASHBOARD);
+    const server = await serveSynthetic(cluster, DASHBOARD);
     const { page } = await openPage(browser, server.url, { width: 1100 });
     const rightOf = (part: string) => page.locator(part).evaluate((one) => one.getBoundingClientRect().right);
     for (const view of ['members', 'spread']) {
@@ -222,8 +222,8 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
   });
 
   test('a page that hears nothing says since when, and recovers', async () => {
-    const cluster = new InventedCluster(3, Date.now());
-    const server = await serveInvented(cluster, DASHBOARD);
+    const cluster = new SyntheticCluster(3, Date.now());
+    const server = await serveSynthetic(cluster, DASHBOARD);
     const { page } = await openPage(browser, server.url);
     pages.push(page);
     await page.getByText('Healthy, and everybody agrees.').waitFor();
@@ -238,8 +238,8 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
   });
 
   test('an agent that wants a token gets it from the reader', async () => {
-    const cluster = new InventedCluster(3, Date.now());
-    const server = await serveInvented(cluster, DASHBOARD, { token: 'secret' });
+    const cluster = new SyntheticCluster(3, Date.now());
+    const server = await serveSynthetic(cluster, DASHBOARD, { token: 'secret' });
     const { page } = await openPage(browser, server.url);
     pages.push(page);
     await page.getByLabel('Token').fill('secret');

@@ -78,7 +78,7 @@ test('the dashboard shows a service that is down, by its check and after a crash
   await page.getByRole('row', { name: /w-2 ?:8081 passes/ }).waitFor();
   await look('crashed');
   await open('failures');
-  // On a busy machine the witnesses of the crash may answer too late.
+  // On a busy machine the indirect probers of the crash may answer too late.
   await page.getByText(/The process of w-3 has crashed|probed w-3 repeatedly/).waitFor();
   await look('failures');
   await open('traffic');

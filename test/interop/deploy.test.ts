@@ -13,8 +13,8 @@ const file = (path: string): string => fileURLToPath(new URL(path, import.meta.u
 
 test('an agent works as process 1 of a strict container, and leaves the cluster on SIGTERM', async () => {
   const [gossip, monitoring] = await Promise.all([freePort(), freePort()]);
-  const witness = await AgentProcess.start('witness', '--bind', `127.0.0.1:${gossip}`, '--http', 'off');
-  cleanup.add(() => witness.stop());
+  const observer = await AgentProcess.start('witness', '--bind', `127.0.0.1:${gossip}`, '--http', 'off');
+  cleanup.add(() => observer.stop());
 
   const [root, run] = ['root', 'run'].map((name) => mkdtempSync(join(tmpdir(), `hearsay-${name}-`))) as [
     string,
@@ -38,7 +38,7 @@ test('an agent works as process 1 of a strict container, and leaves the cluster 
   const ended = new Promise<number | null>((resolve) => child.once('exit', resolve));
   cleanup.add(() => child.kill('SIGKILL'));
 
-  await witness.log.wait('join of the contained agent', (line) => /member joined.*contained/.test(line), 20_000);
+  await observer.log.wait('join of the contained agent', (line) => /member joined.*contained/.test(line), 20_000);
   const health = (path: string) => fetch(`http://127.0.0.1:${monitoring}${path}`).then(({ status }) => status);
   await until('the agent is ready', 10_000, async () => (await health('/readyz').catch(() => 0)) === 200);
   expect(await health('/healthz')).toBe(200);
@@ -50,7 +50,7 @@ test('an agent works as process 1 of a strict container, and leaves the cluster 
   expect(await runChild('nsenter', asked, 10_000)).toMatchObject({ code: 0, stdout: 'ready\n' });
   process.kill(Number(stdout), 'SIGTERM');
   expect(await ended).toBe(0);
-  await witness.log.wait('leave of the contained agent', (line) => /member left.*contained/.test(line), 5000);
+  await observer.log.wait('leave of the contained agent', (line) => /member left.*contained/.test(line), 5000);
 });
 
 test('systemd accepts the unit file', async () => {

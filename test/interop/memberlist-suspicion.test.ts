@@ -25,18 +25,18 @@ for (const direction of DIRECTIONS) {
     test('a forged suspicion about the one is spread by the other and refuted', async () => {
       const [first, second] = await pair(nodes, direction, CALM);
       const socket = await rawSocket();
-      for (const [witness, accused] of [
+      for (const [indirectProber, accused] of [
         [first, second],
         [second, first],
       ] as const) {
-        const Incarnation = await witness.incarnation(accused.name);
-        const mark = witness.events.mark();
-        socket.send(witness.address, message(TYPE.suspect, { Incarnation, Node: accused.name, From: 'nobody' }));
-        await sees(witness, 'suspect', accused.name, SOON_MS, mark);
-        await sees(witness, 'alive', accused.name, SOON_MS, mark);
-        expect(await witness.incarnation(accused.name)).toBe(Incarnation + 1);
+        const Incarnation = await indirectProber.incarnation(accused.name);
+        const mark = indirectProber.events.mark();
+        socket.send(indirectProber.address, message(TYPE.suspect, { Incarnation, Node: accused.name, From: 'nobody' }));
+        await sees(indirectProber, 'suspect', accused.name, SOON_MS, mark);
+        await sees(indirectProber, 'alive', accused.name, SOON_MS, mark);
+        expect(await indirectProber.incarnation(accused.name)).toBe(Incarnation + 1);
         expect(await accused.incarnation(accused.name)).toBe(Incarnation + 1);
-        expect(witness.events.filter((e) => e.type === 'dead')).toEqual([]);
+        expect(indirectProber.events.filter((e) => e.type === 'dead')).toEqual([]);
       }
     });
 
@@ -44,7 +44,7 @@ for (const direction of DIRECTIONS) {
       test(`a forged ${what} message to the accused itself raises its incarnation everywhere`, async () => {
         const [first, second] = await pair(nodes, direction, CALM);
         const socket = await rawSocket();
-        for (const [witness, accused] of [
+        for (const [indirectProber, accused] of [
           [first, second],
           [second, first],
         ] as const) {
@@ -53,9 +53,9 @@ for (const direction of DIRECTIONS) {
           await until(
             'the refutation arrives',
             SOON_MS,
-            async () => (await witness.incarnation(accused.name)) === Incarnation + 1,
+            async () => (await indirectProber.incarnation(accused.name)) === Incarnation + 1,
           );
-          expect(witness.events.filter((e) => e.type === 'dead' || e.type === 'leave')).toEqual([]);
+          expect(indirectProber.events.filter((e) => e.type === 'dead' || e.type === 'leave')).toEqual([]);
         }
       });
     }
@@ -63,7 +63,7 @@ for (const direction of DIRECTIONS) {
     test('a forged alive message with other metadata is refuted', async () => {
       const [first, second] = await pair(nodes, direction, { ...CALM, meta: Buffer.from('true') });
       const socket = await rawSocket();
-      for (const [witness, accused] of [
+      for (const [indirectProber, accused] of [
         [first, second],
         [second, first],
       ] as const) {
@@ -82,9 +82,9 @@ for (const direction of DIRECTIONS) {
         await until(
           'the refutation arrives',
           SOON_MS,
-          async () => (await witness.incarnation(accused.name)) === Incarnation + 1,
+          async () => (await indirectProber.incarnation(accused.name)) === Incarnation + 1,
         );
-        const seen = (await witness.members()).find((m) => m.name === accused.name);
+        const seen = (await indirectProber.members()).find((m) => m.name === accused.name);
         expect(Buffer.from(seen?.meta ?? []).toString()).toBe('true');
       }
     });
@@ -113,12 +113,12 @@ for (const direction of DIRECTIONS) {
     test('a member that one node cannot reach is probed through the other', async () => {
       // There is time for each answer, also on a busy machine. And the silent member must not be dead before
       // both were asked about it, because hearsay does not ask the dead.
-      // The socket reads no compressed answers. An ack that carries news would be one.
+      // The socket reads no compressed answers. An ack that carries updates would be one.
       const settings = { probeIntervalMs: 3000, probeTimeoutMs: 1500, suspicionMult: 100, compression: false };
       const [first, second] = await pair(nodes, direction, settings);
       const [socket, newcomer] = [await rawSocket(), await rawSocket()];
-      // A member that answers its first ping and no other. hearsay asks only members, and a newcomer of whom
-      // a stranger tells has to answer before it is one.
+      // A member that answers its first ping and no other. hearsay asks only members, and a newcomer that
+      // an unknown sender announces has to answer before it is one.
       const silent = { Incarnation: 1, Node: 'silent', Addr: IP, Port: newcomer.port, Meta: null };
       const ours = first instanceof GoNode ? second : first;
       socket.send(ours.address, message(TYPE.alive, { ...silent, Vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) }));

@@ -96,7 +96,7 @@ for (const direction of DIRECTIONS) {
       expect(seen?.address).toBe(again.address);
     });
 
-    test('news about a third member reaches those that never spoke to it', async () => {
+    test('an update about a third member reaches those that never spoke to it', async () => {
       const [first, second] = await pair(nodes, direction);
       const meta = Buffer.from('third');
       const third = await nodes.start(direction.second, { ...QUICK, name: unique('c'), seeds: [second.address], meta });

@@ -11,7 +11,7 @@ const nodes = bench();
 const EACH = 15;
 /** How long the cluster is watched once it is complete. */
 const WATCH_MS = Number(process.env['INTEROP_MIXED_MS'] ?? 120_000);
-/** Within this time every member has received a piece of news, by gossip or by push/pull. */
+/** Within this time every member has received an update, by gossip or by push/pull. */
 const HEARD_MS = 90_000;
 
 describe.runIf(GO_PEER !== '')('mixed cluster', () => {
@@ -48,7 +48,7 @@ describe.runIf(GO_PEER !== '')('mixed cluster', () => {
       const heard: Promise<string>[] = [];
       let round = 0;
       while (Date.now() < end) {
-        // Nodes of both kinds send news in turn, and all the others must receive it. Gossip alone may miss a
+        // Nodes of both kinds send updates in turn, and all the others must receive them. Gossip alone may miss a
         // member, very rarely; push/pull every 30 s repairs this.
         const from = members[round % members.length] as Peer;
         const others = members.filter((m) => m !== from);

@@ -20,7 +20,7 @@ export function message(type: number, body: { readonly [key: string]: Value }): 
   return Buffer.concat([Uint8Array.of(type), encode(body)]);
 }
 
-/** A stranger: it is no member, and can send anything. */
+/** An unknown sender: it is no member, and can send anything. */
 export class RawSocket {
   readonly #socket: Socket;
   readonly #received: Uint8Array[] = [];

@@ -46,9 +46,9 @@ async function lists(serf: SerfAgent, name: string, status: string, withinMs = S
  * Leaves so that Serf sees a leave and not a failure: first the intent, and after it has arrived,
  * memberlist's leave.
  */
-async function leavePool(node: Peer, witness: SerfAgent): Promise<void> {
+async function leavePool(node: Peer, indirectProber: SerfAgent): Promise<void> {
   await node.broadcast(leaveIntent(node.name, 1));
-  await witness.logs('leave intent', new RegExp(`messageLeaveType: ${node.name}`), SOON_MS);
+  await indirectProber.logs('leave intent', new RegExp(`messageLeaveType: ${node.name}`), SOON_MS);
   await node.leave();
 }
 
@@ -252,7 +252,7 @@ describe.runIf(SERF_BINARY !== '')('serf: rules', () => {
   });
 
   test('three agents and three of ours see all six', async () => {
-    // The local profile sends each piece of news only twice, so it misses one member in six. Frequent
+    // The local profile sends each update only twice, so it misses one member in six. Frequent
     // push/pulls repair this.
     const often = { pushPullIntervalMs: 1000 };
     const first = await agent();
@@ -276,8 +276,8 @@ describe.runIf(SERF_BINARY !== '')('serf: rules', () => {
 
   test('a node without the delegate versions of serf is kept out', async () => {
     const serf = await agent();
-    const stranger = nodes.start('ours', { ...QUICK, name: unique('stranger'), seeds: [serf.address] });
-    await refused(stranger);
+    const outsider = nodes.start('ours', { ...QUICK, name: unique('stranger'), seeds: [serf.address] });
+    await refused(outsider);
     expect((await serf.members()).map((m) => m.name)).toEqual([serf.name]);
   });
 });

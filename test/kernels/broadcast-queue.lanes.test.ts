@@ -18,7 +18,7 @@ const LIMIT = 1400;
 const TRANSMIT_LIMIT = 12;
 const USER_IDS = 1_000_000;
 
-/** A queue whose membership lane never gets empty: news about 60 members arrives all the time. */
+/** A queue whose membership lane never gets empty: updates about 60 members arrive all the time. */
 class BusyNode {
   readonly queue: BroadcastQueue;
   readonly #lengths: () => number;
@@ -59,7 +59,7 @@ class BusyNode {
 }
 
 describe.each(ENGINES)('fair lanes on %s', (engine) => {
-  test('without a share for user messages, endless membership news keeps them waiting for ever', () => {
+  test('without a share for user messages, endless membership updates keep them waiting for ever', () => {
     const node = new BusyNode(engine, () => 60);
     node.user(5, 100);
     for (let i = 0; i < 500; i++) expect(node.packet(0).user).toBe(0);
@@ -69,7 +69,7 @@ describe.each(ENGINES)('fair lanes on %s', (engine) => {
     ['short', 30],
     ['middling', 400],
     ['as long as the packet', LIMIT - 2],
-  ])('with a share of 1/4, user messages get out beside endless membership news (%s messages)', (_, length) => {
+  ])('with a share of 1/4, user messages get out beside endless membership updates (%s messages)', (_, length) => {
     const node = new BusyNode(engine, () => 60);
     const count = 20;
     node.user(count, length);

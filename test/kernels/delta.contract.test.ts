@@ -60,7 +60,7 @@ describe.each(ENGINES)('delta, $name', (engine) => {
       if (status !== 0) expect(copy.row(name)).toBeUndefined();
       else expect(copy.row(name)).toMatchObject({ status, incarnation, vsn, port, ip, meta, ext, layers, startedMs });
     }
-    // Members that are not alive are only news for a table that knows them.
+    // Members that are not alive are only updates for a table that knows them.
     copy.merge(
       1,
       slots.map((slot) => rig.rowAt(slot)).map(({ name, incarnation }) => alive(name, incarnation)),

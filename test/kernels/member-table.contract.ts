@@ -19,7 +19,7 @@ import {
 
 const word = (sequence: number, bits = 0): number => ((sequence << EXT.sequenceShift) | EXT.present | bits) >>> 0;
 
-/** Cases that the vectors and the precedence table do not cover: start, news and effects. */
+/** Cases that the vectors and the precedence table do not cover: start, updates and effects. */
 export function memberTableContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: starting`, () => {
     it('the first record about ourselves creates the local member with its incarnation', () => {
@@ -416,7 +416,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
   });
 
-  describe(`member table, ${engine.name}: the extension word`, () => {
+  describe(`member table, ${engine.name}: the capability flags`, () => {
     it('a new pause level alone is taken, and not passed on', () => {
       const rig = new Rig(engine);
       const paused = EXT.fast | (1 << EXT.pauseShift);
@@ -434,7 +434,7 @@ export function memberTableContract(engine: TableEngine): void {
       expect(rig.changes()).toMatchObject([{ kind: 'ext', flags: ['rebroadcast'] }]);
     });
 
-    it('a newer extension word is taken from old news, and a changed stall is reported', () => {
+    it('newer capability flags are taken from an old update, and a changed stall is reported', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n1', 5, { ext: word(1) })]);
       rig.merge(1, [alive('n1', 5, { ext: word(2, EXT.stalled) })]);
@@ -454,7 +454,7 @@ export function memberTableContract(engine: TableEngine): void {
       expect(rig.row('n1')?.ext).toBe(word(3, EXT.stalled));
     });
 
-    it('the extension word survives relays that drop it, and is gone when the member returns without one', () => {
+    it('capability flags survive forwarders that drop them, and are gone when the member returns without any', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n1', 5, { ext: word(4) })]);
       rig.merge(1, [alive('n1', 6), suspect('n1', 6)]);
@@ -465,14 +465,14 @@ export function memberTableContract(engine: TableEngine): void {
       expect(rig.row('n1')).toMatchObject({ status: STATUS.alive, ext: 0 });
     });
 
-    it('any extension word of a higher incarnation is accepted', () => {
+    it('any capability flags of a higher incarnation are accepted', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n1', 5, { ext: word(4, EXT.stalled) })]);
       rig.merge(1, [alive('n1', 6, { ext: word(1) })]);
       expect(rig.changes()).toMatchObject([{ kind: 'alive', ext: word(1), flags: ['rebroadcast', 'stallChanged'] }]);
     });
 
-    it('no record can change our own extension word', () => {
+    it('no record can change our own capability flags', () => {
       const rig = startedRig(engine);
       const count = rig.word(HEADER.changeCount);
       rig.table.setOwnExt(word(1));
@@ -485,7 +485,7 @@ export function memberTableContract(engine: TableEngine): void {
       expect(rig.row('self')?.ext).toBe(word(1));
     });
 
-    it('an extension word from our earlier life is refuted, and one that is only old is not', () => {
+    it('capability flags from our earlier life are refuted, and those that are only old are not', () => {
       const rig = startedRig(engine);
       rig.table.setOwnExt(word(2));
       const echo = (incarnation: number, ext: number): number =>
@@ -500,7 +500,7 @@ export function memberTableContract(engine: TableEngine): void {
       expect(rig.row('self')?.incarnation).toBe(3);
     });
 
-    it('extension words that were heard directly are kept for living members', () => {
+    it('capability flags that were heard directly are kept for living members', () => {
       const rig = new Rig(engine);
       bring(rig, 0, 'n1', STATUS.suspect, 1);
       bring(rig, 0, 'n2', STATUS.dead, 1);

@@ -24,7 +24,7 @@ export function memberTableLayersContract(engine: TableEngine): void {
     const rig = new Rig(engine);
     rig.merge(0, [alive('n', 5, { meta: 'm' })]);
     rig.merge(1, [alive('n', 5, { ext: EXT, layers: 3, meta: 'other' })]);
-    // The extension word was news too, so it is passed on.
+    // The capability flags were new too, so they are passed on.
     expect(rig.changes()).toMatchObject([{ kind: 'ext', flags: ['rebroadcast'] }]);
     expect(rig.row('n')).toMatchObject({ layers: 3, ext: EXT, meta: 'm' });
 
@@ -47,7 +47,7 @@ export function memberTableLayersContract(engine: TableEngine): void {
     expect(rig.row('n')).toMatchObject({ status: STATUS.dead, layers: 0 });
   });
 
-  it('layers survive relays that drop them, and are gone when the member returns without any', () => {
+  it('layers survive forwarders that drop them, and are gone when the member returns without any', () => {
     const rig = new Rig(engine);
     rig.merge(0, [alive('n', 5, { ext: EXT, layers: 3 })]);
     rig.merge(1, [alive('n', 6, { meta: 'new' })]);
@@ -82,7 +82,7 @@ export function memberTableLayersContract(engine: TableEngine): void {
     expect(rig.row('n')).toMatchObject({ generation: generation + 1, startedMs: 2000, meta: 'm' });
   });
 
-  it('a start survives relays that drop it, and is added to a known incarnation that had none', () => {
+  it('a start survives forwarders that drop it, and is added to a known incarnation that had none', () => {
     const rig = new Rig(engine);
     rig.merge(0, [alive('n', 1, life(0))]);
     const { generation } = rig.row('n');

@@ -106,7 +106,7 @@ for (const engine of ENGINES) {
           expect(rig.merge(NOW_MS, records, message.bootstrap ? MERGE_FLAG.bootstrap : 0)).toBe(records.length);
           expect(rig.word(TABLE.need)).toBe(NEED.none);
           // memberlist leaves the counter alone here, because its caller has already raised it. Our table
-          // takes it from the news.
+          // takes it from the update.
           if (message.bootstrap) ownIncarnation = message.alive?.Incarnation as number;
           for (const change of rig.changes()) {
             events.push(...eventOf(change, rig, records));

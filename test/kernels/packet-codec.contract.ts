@@ -131,7 +131,7 @@ export function packetCodecContract(name: string, make: MakeCodec): void {
       expect(reject(alive({ Hl: 'x' }))).toEqual([REJECT.malformed]);
     });
 
-    it('the extension word is read, and is zero when it is missing', () => {
+    it('the capability flags are read, and are zero when they are missing', () => {
       expect(decoded(ping({ Hs: 0x12345601 })).ext).toBe(0x12345601);
       expect(decoded(message(MESSAGE.ack, { Hs: 3, SeqNo: 1 })).ext).toBe(3);
       expect(decoded(alive({ Hs: 0xffffffff })).ext).toBe(0xffffffff);

@@ -39,7 +39,7 @@ const KEYS = [
 const NUMBERS = [0, 1, 2, 3, 4, 127, 128, 255, 256, 65535, 65536, 0x7fffffff, 0x80000000, 0xffffffff];
 
 /**
- * Generates datagrams and push/pull bodies from a seed: recorded ones, invented ones, and damaged ones of
+ * Generates datagrams and push/pull bodies from a seed: recorded ones, synthetic ones, and damaged ones of
  * both kinds.
  */
 export class DatagramGenerator {

@@ -25,7 +25,7 @@ import {
 } from './member-table.fixtures.ts';
 
 type Outcome = 'ignore' | 'accept' | 'confirm' | 'refute' | 'refuteIfDifferent';
-/** The outcomes when the news has a lower, the same, and a higher incarnation than the table. */
+/** The outcomes when the update has a lower, the same, and a higher incarnation than the table. */
 type Outcomes = readonly [Outcome, Outcome, Outcome];
 
 interface Line {
@@ -91,13 +91,13 @@ describe('supersedes', () => {
     for (const status of known) {
       const circumstances = when.length > 0 ? ` (${when.join(', ')})` : '';
       it(`"${news}"${circumstances} about ${who === 'self' ? 'ourselves' : 'another member'}, now ${STATUS_NAMES[status]}, if older, equal or newer: ${outcomes.join(', ')}`, () => {
-        const verdicts = INCARNATIONS.map((incarnation) => supersedes(status, KNOWN, STATUS[news], incarnation, bits));
-        expect(verdicts).toEqual(outcomes.map((outcome) => PRECEDENCE[outcome]));
+        const results = INCARNATIONS.map((incarnation) => supersedes(status, KNOWN, STATUS[news], incarnation, bits));
+        expect(results).toEqual(outcomes.map((outcome) => PRECEDENCE[outcome]));
       });
     }
   }
 
-  it('the table of precedence has every combination of status, news and member', () => {
+  it('the table of precedence has every combination of status, update and member', () => {
     const covered = new Set(
       TABLE_BY_HAND.filter(({ when = [] }) => when.length === 0).flatMap(({ who, known, news }) =>
         known.map((status) => `${who} ${status} ${news}`),
@@ -108,7 +108,7 @@ describe('supersedes', () => {
     expect(covered.size).toBe(32 - 1 - 4);
   });
 
-  it('news with an unknown status is ignored', () => {
+  it('an update with an unknown status is ignored', () => {
     expect(supersedes(STATUS.alive, 1, 255, 9, 0)).toBe(PRECEDENCE.ignore);
   });
 
@@ -131,12 +131,12 @@ describe('refutingIncarnation', () => {
 describe('extContradicts', () => {
   const word = (sequence: number, bits: number): number => ((sequence << 8) | bits) >>> 0;
 
-  it('another extension word that is as new as ours or newer contradicts ours', () => {
+  it('other capability flags that are as new as ours or newer contradict ours', () => {
     expect(extContradicts(word(1, 1), word(1, 3))).toBe(true);
     expect(extContradicts(word(1, 1), word(0xffffff, 1))).toBe(true);
   });
 
-  it('our own extension word, an older one and a missing one do not contradict ours', () => {
+  it('our own capability flags, older ones and missing ones do not contradict ours', () => {
     expect(extContradicts(word(2, 1), word(2, 1))).toBe(false);
     expect(extContradicts(word(2, 1), word(1, 3))).toBe(false);
     expect(extContradicts(0, word(1, 3))).toBe(false);
@@ -146,13 +146,13 @@ describe('extContradicts', () => {
 
 describe('extSupersedes', () => {
   const word = (sequence: number, bits: number): number => ((sequence << 8) | bits) >>> 0;
-  it('the first extension word, a higher sequence, or any word of a newer incarnation is accepted', () => {
+  it('the first capability flags, a higher sequence, or any flags of a newer incarnation are accepted', () => {
     expect(extSupersedes(0, 5, word(0, 1), 5)).toBe(true);
     expect(extSupersedes(word(1, 1), 5, word(2, 3), 5)).toBe(true);
     expect(extSupersedes(word(9, 1), 5, word(1, 3), 6)).toBe(true);
     expect(extSupersedes(word(0x7fffff, 1), 5, word(0xffffff, 3), 5)).toBe(true);
   });
-  it('a missing extension word, an equal or lower sequence, and a word of an older incarnation are refused', () => {
+  it('missing capability flags, an equal or lower sequence, and flags of an older incarnation are refused', () => {
     expect(extSupersedes(word(1, 1), 5, 0, 6)).toBe(false);
     expect(extSupersedes(word(2, 1), 5, word(2, 3), 5)).toBe(false);
     expect(extSupersedes(word(2, 1), 5, word(1, 3), 5)).toBe(false);
@@ -216,12 +216,12 @@ for (const engine of ENGINES) {
   }
 }
 
-/** The ways in which this news can arrive. An "alive" about ourselves has other metadata than ours. */
-function recordsFor(news: Line['news'], who: Line['who'], incarnation: number, moved: boolean): RecordSpec[] {
+/** The ways in which this update can arrive. An "alive" about ourselves has other metadata than ours. */
+function recordsFor(update: Line['news'], who: Line['who'], incarnation: number, moved: boolean): RecordSpec[] {
   const name = who === 'self' ? 'self' : 'n1';
   const ip = who === 'self' ? '10.0.0.1' : moved ? '10.0.0.9' : '10.0.0.2';
   const more = { ip, meta: who === 'self' ? 'other' : '' };
-  switch (news) {
+  switch (update) {
     case 'alive':
       return [alive(name, incarnation, more), nodeState(name, incarnation, STATUS.alive, more)];
     case 'suspect':

@@ -24,7 +24,7 @@ function mark({ table }: Rig, transmits = (_: number) => 0): void {
     table.u32[(table.outOffset + i * CHANGE.stride + CHANGE.update) >>> 2] = 1 + transmits(i);
 }
 
-describe.each(ENGINES)('news of changes on $name', (engine) => {
+describe.each(ENGINES)('updates about changes on $name', (engine) => {
   test('the queue passes on what the messages said', () => {
     const rig = new Rig(engine);
     const queue = makeQueue(engine.name);
@@ -54,7 +54,7 @@ describe.each(ENGINES)('news of changes on $name', (engine) => {
     expect(packet?.parts.map(hex).sort()).toEqual(wanted.map(hex).sort());
   });
 
-  test('it stops before news that does not fit, and goes on when it may evict', () => {
+  test('it stops before an update that does not fit, and goes on when it may evict', () => {
     const rig = new Rig(engine);
     const queue = makeQueue(engine.name, { capacity: 2 });
     rig.start();

@@ -127,7 +127,7 @@ describe('averaging', () => {
       return (sim.packetsSent - before) / 5;
     };
 
-    it('an averaging does not begin when a stranger asks for it', () => {
+    it('an averaging does not begin when an unknown sender asks for it', () => {
       const sim = cluster(12);
       rateAfter(sim, { ip: Uint8Array.of(192, 0, 2, 1), port: 7946 }, pushes(16));
       expect(sim.node('n0').engine.stats.layerMessagesRefused).toBe(16);

@@ -8,7 +8,7 @@ import {
   parseLeafMessage,
 } from '../../src/layers/leaves/message.ts';
 import { LeafEngine, type LeafEvent } from '../../src/leaf/engine.ts';
-import { openPacket, encodePacket } from '../../src/leaf/packet.ts';
+import { encodePacket, openPacket } from '../../src/leaf/packet.ts';
 import type { Address } from '../../src/util/address.ts';
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { envelopeOptions } from '../wire/envelope-options.ts';

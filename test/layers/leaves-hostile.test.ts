@@ -1,4 +1,4 @@
-// What strangers can do to core members and leaves with the messages of the layer `leaves`.
+// What unknown senders can do to core members and leaves with the messages of the layer `leaves`.
 
 import { describe, expect, it } from 'vitest';
 import { idOf } from '../../src/layers/broadcast/id.ts';
@@ -23,7 +23,7 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const LAYER = 7;
 
-/** One core member, and what it sends in answer to a stranger. */
+/** One core member, and what it sends in answer to an unknown sender. */
 class Target {
   readonly sim = new Simulation({ seed: 3, profile: 'lan' });
   #answer: Uint8Array | undefined;
@@ -107,7 +107,7 @@ describe('a core member', () => {
     expect(target.leaves).toBe(1);
   });
 
-  it('drops and counts noise, from strangers and from an attached leaf', () => {
+  it('drops and counts noise, from unknown senders and from an attached leaf', () => {
     const target = new Target();
     target.attach(address(1), 'leaf');
     const random = new Prng(5);

@@ -111,7 +111,7 @@ describe('leaves of a cluster', () => {
     expect(ask(sim, 'n0', 'find', 'leaf0')).toEqual([]);
   });
 
-  it('at rest need less than 100 bytes a second, headers included', () => {
+  it('when idle need less than 100 bytes a second, headers included', () => {
     const sim = core(10);
     const [leaf] = attached(sim, 1) as [SimLeaf];
     sim.run(10_000);
@@ -165,7 +165,7 @@ describe('leaves without a core member', () => {
     }
   });
 
-  it('at rest send less than 100 bytes a second each, headers not included', () => {
+  it('when idle send less than 100 bytes a second each, headers not included', () => {
     const { sim, leaves } = alone(20);
     sim.run(240_000);
     const before = leaves.map(({ engine }) => engine.stats.bytesSent);

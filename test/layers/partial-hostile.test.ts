@@ -35,7 +35,7 @@ beforeEach(() => {
 });
 
 const sentOf = (kind: PartialMessage['kind']): number => sent.filter(({ message }) => message.kind === kind).length;
-const strangers = (): number => victim.view.neighbours.filter(({ name }) => !name.startsWith('friend')).length;
+const unknownSenders = (): number => victim.view.neighbours.filter(({ name }) => !name.startsWith('friend')).length;
 
 describe('a member with a partial view', () => {
   it('answers only some of ten thousand forged shuffles, and keeps its neighbours', () => {
@@ -46,7 +46,7 @@ describe('a member with a partial view', () => {
     expect(sent.length).toBe(LISTS_PER_SECOND);
     expect(refused).toBe(10_000 - LISTS_PER_SECOND);
     expect(victim.view.known).toBe(passive);
-    expect(strangers()).toBe(0);
+    expect(unknownSenders()).toBe(0);
   });
 
   it('drops shuffles and walks that are longer than allowed, and lists that it has not asked for', () => {
@@ -75,7 +75,7 @@ describe('a member with a partial view', () => {
     expect(sentOf('walk')).toBe(REPLACED_PER_SECOND * active);
     expect(sentOf('exchange')).toBe(LISTS_PER_SECOND);
     victim.tick(1 + answerMs);
-    expect(strangers()).toBe(0);
+    expect(unknownSenders()).toBe(0);
     expect(victim.view.known).toBe(0);
   });
 

@@ -28,7 +28,7 @@ describe('agreement()', () => {
     expect(await admin(sim).agreement({ ask: 5 })).toMatchObject({ asked: 5, same: 5 });
   });
 
-  it('names a member that lacks another one, once news has had the time to reach it', async () => {
+  it('names a member that lacks another one, once updates have had the time to reach it', async () => {
     const sim = together(20);
     const isKnown = ({ name }: { readonly name: string }): boolean => name !== 'newcomer';
     sim.addNode('blind', { tuning: { aliveFilter: isKnown } });

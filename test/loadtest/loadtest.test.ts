@@ -35,7 +35,7 @@ function test(options: Partial<LoadTestOptions>, run = runLoadTest): Promise<Loa
 
 describe('a load test', () => {
   it.each(nativeUdp() ? (['dgram', 'batched'] as const) : (['dgram'] as const))(
-    'a load test counts every verdict about killed nodes (%s sockets)',
+    'a load test counts every dead declaration about killed nodes (%s sockets)',
     async (udp) => {
       // Only a thread that waits for seconds can be taken for dead.
       const report = await test({ udp, tuning: { ringTimeoutMs: 500, fastSuspicionMs: 3000 } });
@@ -179,7 +179,7 @@ describe('a simulated load test', () => {
     expect(html).not.toMatch(/event loops|class="bad"/);
   });
 
-  it('a simulated load test says which verdicts are missing and who disagrees', async () => {
+  it('a simulated load test says which dead declarations are missing and who disagrees', async () => {
     const scenario: Scenario = {
       name: 'cut short',
       what: 'some are killed, and nobody waits for the verdicts',

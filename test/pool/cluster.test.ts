@@ -16,7 +16,7 @@ function state(): Uint8Array {
   return encodePushPull(false, states);
 }
 
-/** Exchanges state with a node, as a stranger would. Resolves when the node has answered. */
+/** Exchanges state with a node, as an unknown sender would. Resolves when the node has answered. */
 async function tell(address: string, bytes: Uint8Array): Promise<void> {
   const [host, port] = address.split(':') as [string, string];
   const socket = connect({ host, port: Number(port), allowHalfOpen: true });

@@ -9,10 +9,10 @@ import { aliveBytes, deadBytes, pingBytes, suspectBytes, userBytes } from '../he
 import { formed, Group, type TestNode, text } from '../helpers/pair.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
-/** The address of the node itself. News of newcomers counts only when a member sends it. */
+/** The address of the node itself. An update about a newcomer counts only when a member sends it. */
 const FROM: Address = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };
 
-/** News, an accusation of the receiver, a ping and a user message. */
+/** Updates, an accusation of the receiver, a ping and a user message. */
 function packets(): Uint8Array[] {
   const members = [1, 2].map((i) => aliveBytes(`m${i}`, Uint8Array.of(10, 1, 0, i)));
   return [...members, suspectBytes('a', 1, 'm1'), pingBytes(5, 'a'), userBytes('hello'), Uint8Array.of(99)];
@@ -52,7 +52,7 @@ describe('many packets in one turn', () => {
     expect(outcome(batch.engine)).toEqual(outcome(one.engine));
   });
 
-  it('an inbox full of packets that each carry much news loses nothing', () => {
+  it('an inbox full of packets that each carry many updates loses nothing', () => {
     const { engine: busy, kernels } = engine();
     const datagrams = 4 * kernels.codec.packetCapacity;
     // A full gossip packet in a cluster where many members fail at once.
@@ -79,7 +79,7 @@ describe('many packets in one turn', () => {
   it('the answer to a ping carries our refutation when an accusation came in the same turn', () => {
     const { engine: accused } = engine();
     const [alive, , suspect, ping] = packets() as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
-    // The answer to a stranger's ping carries no news.
+    // The answer to an unknown sender's ping carries no updates.
     const member: Address = { ip: Uint8Array.of(10, 1, 0, 1), port: 7946 };
     accused.handlePacket(1, FROM, alive);
     accused.addPacket(1, member, ping);

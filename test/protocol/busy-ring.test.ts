@@ -22,7 +22,7 @@ describe('a crash is found in time', () => {
   it('a minute after the last slow answer', () => {
     const { sim, watcher, watched, isKnown } = ring(10);
     sim.run(8000);
-    // Without beats the watcher has to ask. Acks are shorter than beats.
+    // Without heartbeats the watcher has to ask. Acks are shorter than heartbeats.
     const end = sim.rule(({ from, lengthBytes }) => (from === watched && lengthBytes > 50 ? 'drop' : { delayMs: 28 }));
     sim.run(1000);
     end();
@@ -63,11 +63,11 @@ it('each of many deaths is counted, logged with its accuser and reported', () =>
   for (const name of crashed) sim.crash(name);
   sim.run(1500);
   expect(events.filter((type) => type === 'dead')).toHaveLength(crashed.length * sim.up.length);
-  const verdicts = crashed.map((name) => `${name} by ${names[names.indexOf(name) - 1]}`).sort();
+  const declarations = crashed.map((name) => `${name} by ${names[names.indexOf(name) - 1]}`).sort();
   for (const { engine } of sim.up) {
     expect(engine.stats.memberEvents.dead).toBe(crashed.length);
     const logged = engine.suspicions(sim.nowMs).map(({ name, steps }) => `${name} by ${steps.at(-1)?.by}`);
-    expect(logged.sort()).toEqual(verdicts);
+    expect(logged.sort()).toEqual(declarations);
   }
 });
 
@@ -94,15 +94,15 @@ it('a member that is alone wakes up once in a period', () => {
   expect(sim.steps).toBeLessThan(80);
 });
 
-it('a member stays dead when its second death overtakes the news of its return', () => {
+it('a member stays dead when its second death overtakes the update about its return', () => {
   const { sim, names, watcher, watched, isKnown } = ring(10);
   sim.crash(watched);
   sim.until(isKnown, 3000);
   const { ip: addr, port } = sim.node(watched).address;
-  const news = { incarnation: 5, node: bytesOf(watched), from: bytesOf(watcher), addr, port, meta: null };
+  const update = { incarnation: 5, node: bytesOf(watched), from: bytesOf(watcher), addr, port, meta: null };
   for (const [i, encode] of [encodeDead, encodeAlive].entries()) {
     const out = new Uint8Array(200);
-    const packet = out.subarray(0, encode(out, 0, { ...news, vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) }));
+    const packet = out.subarray(0, encode(out, 0, { ...update, vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) }));
     sim.act(names[5 + i] as string, (engine, nowMs) => engine.handlePacket(nowMs, sim.node(watcher).address, packet));
     sim.run(3000);
   }

@@ -9,7 +9,7 @@ import { STATUS } from '../../src/wire/constants.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const rank = (name: string): number => sliceRank(ringPosition(bytesOf(name)));
-/** Only leaders spread news with this. */
+/** Only leaders spread updates with this. */
 const NO_GOSSIP = { gossipIntervalMs: 0, probeIntervalMs: 60_000, pushPullIntervalMs: 0 };
 
 /** The names are in the order of the slices, and each slice begins with its leader. */

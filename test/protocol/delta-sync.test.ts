@@ -226,7 +226,7 @@ describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP,
       }
       group.until(() => a.done(done) !== undefined, 60_000);
       expect(a.done(done)?.ok).toBe(true);
-      // News that came too late for this exchange arrives with the next.
+      // An update that came too late for this exchange arrives with the next.
       exchange(group, b, a);
       expect(view(a)).toEqual(view(b));
       for (const [name, incarnation] of before) expect(a.engine.member(name)?.incarnation, name).toBe(incarnation);
@@ -260,7 +260,7 @@ describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP,
     exchange(group, b, a);
     exchange(group, a, c);
     for (const node of [a, b, c]) expect(node.engine.stats.syncsStarted).toBe(0);
-    // It also does not answer a stranger's delta exchange.
+    // It also does not answer an unknown sender's delta exchange.
     expect(b.engine.handleStream(group.nowMs, FROM, opening()).bytes).toHaveLength(0);
     expect(b.engine.stats.rejected['unknownType']).toBe(1);
   });

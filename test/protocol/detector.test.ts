@@ -215,11 +215,13 @@ describe('a crash', () => {
     }
   });
 
-  it('needs two witnesses, also when datagrams are duplicated', () => {
+  it('needs two indirect probers, also when datagrams are duplicated', () => {
     const sim = cluster(5, { network: { duplication: 1 } });
     const watcher = watcherOf(sim, 'n1').name;
-    const witness = sim.up.find(({ name }) => name !== 'n1' && name !== watcher).name;
-    sim.rule(({ kind, from, to }) => (kind === 'stream' && to === 'n1' && from !== witness ? 'drop' : undefined));
+    const indirectProber = sim.up.find(({ name }) => name !== 'n1' && name !== watcher).name;
+    sim.rule(({ kind, from, to }) =>
+      kind === 'stream' && to === 'n1' && from !== indirectProber ? 'drop' : undefined,
+    );
     const end = rejectAt(sim.network, sim.node('n1'));
     sim.act(watcher, (engine, nowMs) => engine.handleWatchRefused(nowMs, 'n1'));
     sim.run(200);

@@ -19,19 +19,19 @@ const cluster = (n: number, options: SimulationOptions = {}): Simulation =>
 
 /** Crashes these members. Returns the time, in ms, until each survivor declared each of them dead. */
 function kill(sim: Simulation, names: readonly string[], limitMs = 60_000): number[] {
-  const verdicts: number[] = [];
+  const declarations: number[] = [];
   const fromMs = sim.nowMs;
   const dead = new Set(names);
   sim.check({
     name: 'verdicts',
     event: (_node, event, nowMs) => {
-      if (event.type === 'dead' && dead.has(event.member.name)) verdicts.push(nowMs - fromMs);
+      if (event.type === 'dead' && dead.has(event.member.name)) declarations.push(nowMs - fromMs);
     },
   });
   for (const name of names) sim.crash(name);
   const all = names.length * sim.up.length;
-  sim.until(() => verdicts.length >= all, limitMs);
-  return verdicts.sort((a, b) => a - b);
+  sim.until(() => declarations.length >= all, limitMs);
+  return declarations.sort((a, b) => a - b);
 }
 
 const at = (sorted: readonly number[], share: number): number =>
@@ -70,7 +70,7 @@ describe('the ring', () => {
   });
 });
 
-describe('beats', () => {
+describe('heartbeats', () => {
   /** Three members that know each other. `decoded` counts decoded datagrams from then on. */
   function settled(options: Partial<EngineConfig> = {}): { group: Group; decoded: () => number } {
     const { group, nodes } = formed(3, options, { preset: fast });
@@ -85,24 +85,24 @@ describe('beats', () => {
     return { group, decoded: () => calls };
   }
 
-  it.each(['n2', 'n3', 'n5', 'n6'])('repeated copies of the beats of %s do not hide its death', (name) => {
+  it.each(['n2', 'n3', 'n5', 'n6'])('repeated copies of the heartbeats of %s do not hide its death', (name) => {
     const { group } = formed(8, {}, { preset: fast, trace: true });
-    // At rest there are few random probes, which could find it by chance.
+    // When idle, there are few random probes, which could find it by chance.
     group.run(12_000);
     const victim = group.node(name);
     const first = group.trace.length;
     group.run(500);
-    const beats = group.trace.slice(first).flatMap((line) => {
+    const heartbeats = group.trace.slice(first).flatMap((line) => {
       const [, hop = '', hex = ''] = line.split(' ');
       const to = [...group.nodes.values()].find(({ address }) => hop === `${name}>${formatAddress(address)}`);
       return to === undefined ? [] : [{ to, bytes: fromHex(hex) }];
     });
-    expect(beats.length).toBeGreaterThan(0);
+    expect(heartbeats.length).toBeGreaterThan(0);
     group.crash(name);
     const deadMs = group.nowMs;
     const others = [...group.nodes.values()].filter((node) => node !== victim);
     while (others.some((node) => node.status(name) !== STATUS.dead) && group.nowMs - deadMs < 30_000) {
-      for (const { to, bytes } of beats) group.inject(victim.address, to, bytes);
+      for (const { to, bytes } of heartbeats) group.inject(victim.address, to, bytes);
       group.run(100);
     }
     expect(group.nowMs - deadMs).toBeLessThan(6000);
@@ -118,18 +118,18 @@ describe('beats', () => {
     expect(others.flatMap((node, i) => node.story().slice(before[i]))).toEqual([]);
   });
 
-  it('an unchanged beat counts as a sign of life without being decoded', () => {
+  it('an unchanged heartbeat counts as a sign of life without being decoded', () => {
     const { group, decoded } = settled({ probeIntervalMs: 3_600_000 });
-    const beats = (): number =>
+    const heartbeats = (): number =>
       [...group.nodes.values()].reduce((sum, { engine }) => sum + engine.stats.ringBeatsReceived, 0);
-    const before = beats();
+    const before = heartbeats();
     group.run(10_000);
-    expect(beats() - before).toBe((3 * 10_000) / (group.node('n0').engine.config.ringIntervalMs as number));
+    expect(heartbeats() - before).toBe((3 * 10_000) / (group.node('n0').engine.config.ringIntervalMs as number));
     expect(decoded()).toBe(0);
     for (const node of group.nodes.values()) expect(node.engine.stats.suspicionsStarted).toBe(0);
   });
 
-  it('a beat tells the neighbour that its sender has stalled, even without gossip', () => {
+  it('a heartbeat tells the neighbour that its sender has stalled, even without gossip', () => {
     const { group } = settled({ gossipIntervalMs: 0, pushPullIntervalMs: 0, probeIntervalMs: 3_600_000 });
     for (const isStalled of [true, false, true]) {
       group.act(group.node('n1'), (engine, now) => engine.setStalled(now, isStalled));
@@ -139,10 +139,10 @@ describe('beats', () => {
     }
   });
 
-  it('a beat is sent whole when the outbox has to grow for it', () => {
+  it('a heartbeat is sent whole when the outbox has to grow for it', () => {
     const { group } = settled({ gossipIntervalMs: 0, pushPullIntervalMs: 0, probeIntervalMs: 3_600_000 });
     const { ringIntervalMs } = group.node('n1').engine.config;
-    // A late turn: the engine sends several messages and a beat with news, and nobody polls it in between.
+    // A late turn: the engine sends several messages and a heartbeat with updates, and nobody polls it in between.
     group.act(group.node('n1'), (engine, now) => {
       engine.setStalled(now, true);
       for (let i = 0; i < 6; i++) engine.send(now, 'n0', new Uint8Array(1300), false);
@@ -154,7 +154,7 @@ describe('beats', () => {
     expect(others.some(({ engine }) => engine.member('n1')?.stalled === true)).toBe(true);
   });
 
-  it('a member whose beats stop is declared dead', () => {
+  it('a member whose heartbeats stop is declared dead', () => {
     const { group } = settled();
     group.crash('n1');
     group.run(5000);
@@ -165,16 +165,16 @@ describe('beats', () => {
 describe('the fast profile', () => {
   // Guarantee member-2
   it.each([2, 3, 10, 100])('all of %i members know of a crash within a second', (n) => {
-    const verdicts = kill(cluster(n), ['n1']);
-    expect(verdicts).toHaveLength(n - 1);
-    expect(verdicts.at(-1)).toBeLessThan(n > 3 ? 1000 : 1100);
+    const declarations = kill(cluster(n), ['n1']);
+    expect(declarations).toHaveLength(n - 1);
+    expect(declarations.at(-1)).toBeLessThan(n > 3 ? 1000 : 1100);
   });
 
   it('all members know of three crashes within a second (99th percentile)', SWEEP, () => {
     const count = sweep(100, 300);
-    const verdicts = kill(cluster(count), ['n7', 'n8', 'n9']);
-    expect(verdicts).toHaveLength(3 * (count - 3));
-    expect(at(verdicts, 0.99)).toBeLessThan(1000);
+    const declarations = kill(cluster(count), ['n7', 'n8', 'n9']);
+    expect(declarations).toHaveLength(3 * (count - 3));
+    expect(at(declarations, 0.99)).toBeLessThan(1000);
   });
 
   it('a cluster agrees again after half of its members were killed at once', SWEEP, () => {
@@ -214,7 +214,7 @@ describe('the fast profile', () => {
       sim.run(1000);
     }
     expect(sim.up.reduce((sum, { engine }) => sum + engine.stats.suspicionsStarted, 0)).toBe(0);
-    // At rest a member sends six packets in a second.
+    // When idle, a member sends six packets in a second.
     expect((sim.packetsSent - sent) / 40 / 10).toBeLessThan(15);
   });
 
@@ -307,8 +307,8 @@ describe('the fast profile', () => {
     expect(sim.node('plain0').engine.stats.ringBeatsSent).toBe(0);
     expect(sim.node('plain0').engine.stats.ringBeatsReceived).toBe(0);
     expect(sim.node('n0').engine.stats.ringBeatsSent).toBeGreaterThan(50);
-    const verdicts = kill(sim, ['plain3']);
-    expect(verdicts[0]).toBeGreaterThan(4000);
+    const declarations = kill(sim, ['plain3']);
+    expect(declarations[0]).toBeGreaterThan(4000);
   });
 
   it('a member whose own network is cut accuses nobody and raises its health score', () => {

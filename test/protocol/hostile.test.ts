@@ -92,7 +92,7 @@ describe('packets', () => {
     expect(a.kernels.table.capacity).toBeLessThanOrEqual(500);
   });
 
-  it('a flood of new names makes the news queue grow in few steps, because each step copies it', () => {
+  it('a flood of new names makes the update queue grow in few steps, because each step copies it', () => {
     const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
     const steps = vi.spyOn(a.kernels.queue, 'setArena');
     for (let i = 0; i < 10_000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
@@ -195,15 +195,15 @@ describe('encrypted clusters', () => {
 
   it('packets with a wrong key, no key or another label are ignored and counted by reason', () => {
     const { group, a } = single({ keyring: ring(key(1)), label: 'blue' });
-    const strangers: [string, object, string][] = [
+    const outsiders: [string, object, string][] = [
       ['wrongKey', { keyring: ring(key(2)), label: 'blue' }, 'decryptFailed'],
       ['plain', { label: 'blue' }, 'notEncrypted'],
       ['green', { keyring: ring(key(1)), label: 'green' }, 'labelMismatch'],
     ];
-    for (const [name, options, reason] of strangers) {
+    for (const [name, options, reason] of outsiders) {
       const before = a.engine.stats.rejected[reason] as number;
-      const stranger = group.add(name, options);
-      group.act(stranger, (engine, now) => engine.send(now, a.address, text('psst'), false));
+      const outsider = group.add(name, options);
+      group.act(outsider, (engine, now) => engine.send(now, a.address, text('psst'), false));
       group.run(10);
       expect([name, (a.engine.stats.rejected[reason] as number) - before]).toEqual([name, 1]);
     }

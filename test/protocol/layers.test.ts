@@ -225,7 +225,7 @@ describe('limits that the engine sets for layers', () => {
     expect(sim.node('n1').engine.stats.layerAnswersRefused).toBe(2);
   });
 
-  it('a layer message from a stranger is refused', () => {
+  it('a layer message from an unknown sender is refused', () => {
     const sim = group();
     const message = Uint8Array.of(204, 16, ...bytesOf('hello'));
     sim.act('n0', (engine, now) => engine.handlePacket(now, { ip: Uint8Array.of(192, 0, 2, 1), port: 7946 }, message));

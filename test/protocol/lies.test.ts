@@ -39,7 +39,7 @@ const forgedMeta = ({ name, address }: TestNode, incarnation: number): Uint8Arra
 const isAliveEverywhere = (nodes: readonly TestNode[], name: string): boolean =>
   nodes.every((node) => node.status(name) === STATUS.alive);
 
-/** The others still accept news from the victim, and it can still refute a lie. */
+/** The others still accept updates from the victim, and it can still refute a lie. */
 function expectItIsHeard({ group, nodes, victim }: ReturnType<typeof cluster>): void {
   group.act(victim, (engine, now) => engine.setMeta(now, text('news')));
   group.until(() => nodes.every((node) => textOf(node.engine.member(victim.name)?.meta ?? text('')) === 'news'), 5000);

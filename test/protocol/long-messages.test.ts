@@ -14,8 +14,8 @@ import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { copiedBy } from '../helpers/copies.ts';
 import { Group, single, type TestNode } from '../helpers/pair.ts';
 import { encoded } from '../wire/encode.ts';
-import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 import { envelopeOptions } from '../wire/envelope-options.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const QUIET = { gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 const FROM = { ip: Uint8Array.of(10, 0, 0, 99), port: 40000 };

@@ -86,7 +86,7 @@ describe('formulas', () => {
     expect(worstDetectionPeriods(8)).toBe(15);
   });
 
-  it('news is sent at least ln n + 7 times, and never less often than memberlist sends it', () => {
+  it('an update is sent at least ln n + 7 times, and never less often than memberlist sends it', () => {
     expect([1, 5, 1000].map((n) => transmitLimit(4, n))).toEqual([7, 9, 16]);
     expect(transmitLimit(8, 10_000)).toBe(retransmitLimit(8, 10_000));
   });

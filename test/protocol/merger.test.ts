@@ -85,7 +85,7 @@ describe('a large push/pull state', () => {
     expect(node.engine.memberCount).toBe(1 + 100 + 3000);
   });
 
-  it('news from a packet wins over older news in a state that is being merged', () => {
+  it('an update from a packet wins over an older update in a state that is being merged', () => {
     const { group, node, take, untilMerged } = lonely();
     take(state(3000));
     group.until(() => node.engine.memberCount > 100, 1000);

@@ -143,7 +143,7 @@ describe('a broadcast', () => {
   });
 
   it('a broadcast that rides on pings, forwarded acks and nacks is delivered once', () => {
-    // There are no gossip ticks, so news travels only with probe messages. Direct packets between a and b are
+    // There are no gossip ticks, so updates travel only with probe messages. Direct packets between a and b are
     // lost, so they probe each other through c.
     const group = new Group();
     const [a, b, c] = group.addMany(3, { gossipIntervalMs: 0, disableTcpPings: true }) as [
@@ -203,12 +203,12 @@ describe('a broadcast', () => {
     group.until(() => b.messages().length === 1, 5000);
   });
 
-  it('neither broadcasts nor membership news can starve the other', () => {
+  it('neither broadcasts nor membership updates can starve the other', () => {
     const { group, nodes } = formed(20, {}, { latencyMs: 1 });
     group.run(10_000);
     const [first] = nodes as [TestNode];
     let version = 0;
-    // All members change their metadata all the time, which is more news than packets can carry.
+    // All members change their metadata all the time, which makes more updates than packets can carry.
     const churn = (): void => {
       for (const node of nodes)
         group.act(node, (engine, now) => engine.setMeta(now, text(`v${version}`.padEnd(400, '.'))));

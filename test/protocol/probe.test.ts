@@ -153,7 +153,7 @@ describe('a probe', () => {
       group.run(2);
     };
     const reconnect = group.rule(({ to }) => (to === 'n2' ? 'drop' : undefined));
-    // Each ack carries the news once, until it has been sent often enough.
+    // Each ack carries the update once, until it has been sent often enough.
     for (let i = 0; i < 20; i++) probe(a);
     reconnect();
     expect([a.status('n1'), c.status('n1')]).toEqual([STATUS.alive, STATUS.suspect]);

@@ -9,7 +9,7 @@ import { formed, Group, type GroupOptions, type TestNode, text } from '../helper
 const hasNative = chooseBackend('auto').name === 'native';
 
 /**
- * A run with joins, news of all kinds, packet loss, a partition, a crash and a leave. Returns everything that
+ * A run with joins, updates of all kinds, packet loss, a partition, a crash and a leave. Returns everything that
  * was sent, and all events.
  */
 function eventfulRun(options: GroupOptions): { trace: string[]; stories: string[][] } {
@@ -55,11 +55,11 @@ describe('one seed explains a run', () => {
 });
 
 describe('a hundred nodes', () => {
-  it('a hundred nodes know each other soon after joining, and news reaches all in the predicted rounds', () => {
+  it('a hundred nodes know each other soon after joining, and updates reach all in the predicted rounds', () => {
     const group = new Group();
     const nodes = group.addMany(100);
     const took = group.joinAll();
-    // News of the last join needs this many rounds, one per gossip interval. Allow three times as many for
+    // The update about the last join needs this many rounds, one per gossip interval. Allow three times as many for
     // bad luck.
     const rounds = pushGossipRounds(100, 3);
     expect(took).toBeLessThan(3 * rounds * 200);
@@ -97,7 +97,7 @@ describe('a hundred nodes', () => {
     expect(perMember(80)).toBeCloseTo(2, 0);
   });
 
-  it('no member sends a piece of news more often than the transmit limit', () => {
+  it('no member sends an update more often than the transmit limit', () => {
     const { group, nodes } = formed(30);
     group.run(20_000);
     const before = nodes.map((node) => node.engine.stats.broadcastsTransmitted);

@@ -1,5 +1,5 @@
 // @module-tag slow
-// Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
+// Urgent updates in two hops, heartbeats, and suspicions with indirect probers (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';
 import { sliceBits } from '../../src/protocol/fast/slice-leaders.ts';
@@ -43,7 +43,7 @@ describe('slices', () => {
   });
 });
 
-describe('urgent news', () => {
+describe('urgent updates', () => {
   it('a death reaches all members in two hops, with about one packet per member', () => {
     const sim = cluster(200);
     const leaders = leadersOf(sim);
@@ -58,7 +58,7 @@ describe('urgent news', () => {
     expect(packets).toBeLessThan(199 + 2 * leaders.length);
   });
 
-  it('urgent news reaches a slice although its leader is dead', () => {
+  it('an urgent update reaches a slice although its leader is dead', () => {
     const sim = cluster(200);
     const [leader] = leadersOf(sim);
     const victims = [leader as string, sim.up.find(({ name }) => name !== leader)?.name as string];
@@ -77,8 +77,8 @@ describe('urgent news', () => {
   });
 });
 
-describe('a suspicion with two witnesses', () => {
-  it('a suspicion with two witnesses is known only to the accuser and the accused', () => {
+describe('a suspicion with two indirect probers', () => {
+  it('a suspicion with two indirect probers is known only to the accuser and the accused', () => {
     const sim = cluster(100);
     const heal = sim.rule(({ from, to }) => (from === 'n9' || to === 'n9' ? 'drop' : undefined));
     const suspecting = () => sim.up.filter(({ engine }) => engine.member('n9')?.status === 1);
@@ -94,7 +94,7 @@ describe('a suspicion with two witnesses', () => {
 });
 
 it('an accuser waits for a slow poll, so that the others need not check its declaration', () => {
-  // Without the random walk, whose own suspicion of the victim would be checked too.
+  // Without round-robin probing, whose own suspicion of the victim would be checked too.
   const sim = cluster(200, { tuning: { probeIntervalMs: 0 } });
   const victim = sim.up.find(({ name }) => !leadersOf(sim).includes(name))?.name as string;
   sim.crash(victim, { closeSockets: false });
@@ -106,8 +106,8 @@ it('an accuser waits for a slow poll, so that the others need not check its decl
   expect(sum(sim, 'accusationsChecked')).toBe(0);
 });
 
-describe('a suspicion without witnesses', () => {
-  it('a suspicion without witnesses goes to the slice leaders, who tell only the accused', () => {
+describe('a suspicion without indirect probers', () => {
+  it('a suspicion without indirect probers goes to the slice leaders, who tell only the accused', () => {
     const sim = cluster(200, { seed: 210, tuning: { disableTcpPings: true } });
     const leaders = leadersOf(sim);
     const ill = sim.up.find(({ name }) => !leaders.includes(name))?.name as string;
@@ -148,8 +148,8 @@ describe('a suspicion without witnesses', () => {
   });
 });
 
-describe('beats', () => {
-  it('each member sends a beat four times a second and a ring probe every two seconds', () => {
+describe('heartbeats', () => {
+  it('each member sends a heartbeat four times a second and a ring probe every two seconds', () => {
     const sim = cluster(50);
     const before = {
       beats: sum(sim, 'ringBeatsSent'),
@@ -189,7 +189,7 @@ describe('joins', () => {
     join(sim, node, sim.up[0]);
     sim.until(() => node.engine.aliveCount === 201, 2000);
     sim.run(1000);
-    // It sends news about itself, and perhaps answers a suspicion, but sends nothing about the two hundred
+    // It sends updates about itself, and perhaps answers a suspicion, but sends nothing about the two hundred
     // others.
     expect(node.engine.stats.broadcastsQueued).toBeLessThan(5);
   });
@@ -197,12 +197,12 @@ describe('joins', () => {
   it('when many members join at once all know all, though most pass on nothing', SWEEP, () => {
     const half = sweep(50, 100);
     const sim = cluster(half);
-    const news = (): number => sum(sim, 'broadcastsQueued');
-    const before = news();
+    const updates = (): number => sum(sim, 'broadcastsQueued');
+    const before = updates();
     const nodes = sim.addNodes(half, 'joiner');
     for (const node of nodes) join(sim, node, sim.up[0]);
     sim.until(() => seeing(sim, 2 * half) === 2 * half, 20_000);
-    expect(news() - before).toBeLessThan(half * 2 * half * 0.75);
+    expect(updates() - before).toBeLessThan(half * 2 * half * 0.75);
   });
 
   it('two clusters become one when one member of each joins the other', () => {

@@ -138,7 +138,7 @@ class Replay {
   }
 
   packet(bytes: Uint8Array): void {
-    // A stranger's news of newcomers would not count.
+    // An unknown sender's updates about newcomers would not count.
     this.engine.handlePacket(this.nowMs, this.engine.self.address, bytes);
   }
 
@@ -210,7 +210,7 @@ class Replay {
 
 /**
  * In this case hearsay first asks whether a node answers at the other address (protocol §9.7). Until then it
- * passes on the news of others.
+ * passes on the updates of others.
  */
 const ASKS_FIRST = 'alive about ourselves from a different address: name conflict';
 

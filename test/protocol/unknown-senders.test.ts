@@ -1,4 +1,4 @@
-// What strangers and lying members can make a node send to others (protocol §5.5).
+// What unknown senders and lying members can make a node send to others (protocol §5.5).
 import { describe, expect, it, vi } from 'vitest';
 import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
 import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
@@ -10,7 +10,7 @@ import { pingBytes } from '../helpers/messages.ts';
 import { formed, type Group, pair, type TestNode } from '../helpers/pair.ts';
 import { compound, compressed, message, type Value } from '../kernels/packet-codec.fixtures.ts';
 
-const STRANGER: Address = { ip: Uint8Array.of(192, 0, 2, 1), port: 4000 };
+const UNKNOWN_SENDER: Address = { ip: Uint8Array.of(192, 0, 2, 1), port: 4000 };
 const VICTIM: Address = { ip: Uint8Array.of(198, 51, 100, 7), port: 53 };
 
 const ping = (fields: Record<string, Value> = {}) => message(MESSAGE.ping, { SeqNo: 7, ...fields });
@@ -35,33 +35,33 @@ function sentTo(group: Group, to: Address, act: () => void): { packets: number; 
   return { packets: lengths.length, bytes: lengths.reduce((sum, length) => sum + length, 0) };
 }
 
-describe('a stranger', () => {
-  it('a stranger cannot make a node answer or probe a third address', () => {
+describe('an unknown sender', () => {
+  it('an unknown sender cannot make a node answer or probe a third address', () => {
     const { group, a } = pair({ trace: true });
     const pings = compound(...new Array<Uint8Array>(100).fill(ping(naming(VICTIM))));
     const relays = compound(...new Array<Uint8Array>(100).fill(relay(VICTIM, { Node: 'b' })));
     const inTheNameOfB = compound(ping(naming(VICTIM, 'b')), relay(VICTIM, { Node: 'b', ...naming(VICTIM, 'b') }));
     const sent = sentTo(group, VICTIM, () => {
-      for (const bytes of [pings, relays, inTheNameOfB]) group.inject(STRANGER, a, bytes);
+      for (const bytes of [pings, relays, inTheNameOfB]) group.inject(UNKNOWN_SENDER, a, bytes);
     });
     expect(sent.packets).toBe(0);
     expect(a.engine.stats.relaysRefused).toBe(101);
   });
 
-  it("a stranger's datagram causes only a few searches of the member table", () => {
+  it("an unknown sender's datagram causes only a few searches of the member table", () => {
     const { group, a } = pair();
     const search = vi.spyOn(TableView.prototype, 'slotAt');
     const questions = [ping(naming(VICTIM)), relay(VICTIM, { Node: 'x', ...naming(VICTIM) })];
     for (const question of questions) {
       search.mockClear();
-      group.inject(STRANGER, a, compound(...new Array<Uint8Array>(255).fill(question)));
+      group.inject(UNKNOWN_SENDER, a, compound(...new Array<Uint8Array>(255).fill(question)));
       expect(search.mock.calls.length).toBeGreaterThan(0);
       // One search for the sender, and for a relay a second one for the target.
       expect(search.mock.calls.length).toBeLessThanOrEqual(2 * ANSWERS_MAX);
     }
   });
 
-  it('a stranger gets at most three times as many bytes as it sent', () => {
+  it('an unknown sender gets at most three times as many bytes as it sent', () => {
     const { group, a } = pair({ trace: true }, LONG_ACKS);
     const gone = group.add('gone');
     group.act(gone, (engine, now) => engine.join(now, [a.address]));
@@ -71,7 +71,7 @@ describe('a stranger', () => {
     const { address: alive } = group.node('b');
     const datagrams = [
       ping(),
-      ping({ Node: 'a', ...naming(STRANGER, 'x'), Hs: EXT.present }),
+      ping({ Node: 'a', ...naming(UNKNOWN_SENDER, 'x'), Hs: EXT.present }),
       // This ping is a list without keys, so it is much shorter than its answer.
       Uint8Array.of(MESSAGE.ping, 0x91, 1),
       compound(...new Array<Uint8Array>(50).fill(ping())),
@@ -82,18 +82,20 @@ describe('a stranger', () => {
       compound(ping(), relay(dead, { Node: 'gone' }), ping(), relay(alive, { Node: 'b' })),
     ];
     for (const bytes of datagrams) {
-      const sent = sentTo(group, STRANGER, () => group.inject(STRANGER, a, bytes));
+      const sent = sentTo(group, UNKNOWN_SENDER, () => group.inject(UNKNOWN_SENDER, a, bytes));
       expect(sent.packets).toBeLessThanOrEqual(ANSWERS_MAX);
       expect(sent.bytes).toBeLessThanOrEqual(ANSWER_RATIO * bytes.length);
     }
-    expect(sentTo(group, STRANGER, () => group.inject(STRANGER, a, datagrams[0] as Uint8Array)).packets).toBe(1);
+    expect(
+      sentTo(group, UNKNOWN_SENDER, () => group.inject(UNKNOWN_SENDER, a, datagrams[0] as Uint8Array)).packets,
+    ).toBe(1);
   });
 
-  it('a stranger cannot say in the name of a member that it has stalled', () => {
+  it('an unknown sender cannot say in the name of a member that it has stalled', () => {
     const { group, a, b } = pair();
     const laterWord = (0x7fffff << EXT.sequenceShift) | EXT.present | EXT.stalled;
     const stalled = ping({ Node: 'a', ...naming(b.address, 'b'), Hs: laterWord });
-    group.inject(STRANGER, a, stalled);
+    group.inject(UNKNOWN_SENDER, a, stalled);
     expect(a.engine.member('b')?.stalled).toBe(false);
     group.inject(b.address, a, stalled);
     expect(a.engine.member('b')?.stalled).toBe(true);
@@ -105,9 +107,9 @@ it('packets and streams from outside the allowed networks are dropped, whatever 
   const dead = message(MESSAGE.dead, { Incarnation: 9, Node: 'b', From: 'x' });
   const user = Uint8Array.of(MESSAGE.user, 1);
   const before = a.events.length;
-  for (const bytes of [dead, user, ping()]) group.inject(STRANGER, a, bytes);
+  for (const bytes of [dead, user, ping()]) group.inject(UNKNOWN_SENDER, a, bytes);
   expect(a.events).toHaveLength(before);
-  expect([a.engine.accepts(STRANGER), a.engine.accepts(group.node('b').address)]).toEqual([false, true]);
+  expect([a.engine.accepts(UNKNOWN_SENDER), a.engine.accepts(group.node('b').address)]).toEqual([false, true]);
   expect(a.engine.stats.refusedByCidr).toBe(4);
 });
 
@@ -117,7 +119,7 @@ describe('a member', () => {
 
   it('a member gets a full answer, also when its packets come from another of its addresses', () => {
     const { group, a, b } = pair({ trace: true }, LONG_ACKS);
-    for (const from of [b.address, STRANGER]) {
+    for (const from of [b.address, UNKNOWN_SENDER]) {
       const first = group.trace.length;
       group.inject(from, a, request(b, b.address));
       const answer = group.trace.slice(first).find((line) => line.includes(`>${formatAddress(b.address)} `));
@@ -147,7 +149,7 @@ it('a member that tells of many deaths is looked up once', () => {
   expect(searches).toBe(1);
 });
 
-describe('a newcomer of whom a stranger tells', () => {
+describe('a newcomer that an unknown sender announces', () => {
   const alive = (name: string, { ip, port }: Address): Uint8Array =>
     message(MESSAGE.alive, { Incarnation: 1, Node: name, Addr: ip, Port: port, Vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) });
 
@@ -156,7 +158,7 @@ describe('a newcomer of whom a stranger tells', () => {
     group.run(5000);
     const lies = Array.from({ length: 100 }, (_, i) => alive(`x${i}`, VICTIM));
     for (const bytes of [lies[0] as Uint8Array, compound(...lies)]) {
-      const sent = sentTo(group, VICTIM, () => group.inject(STRANGER, nodes[0] as TestNode, bytes));
+      const sent = sentTo(group, VICTIM, () => group.inject(UNKNOWN_SENDER, nodes[0] as TestNode, bytes));
       expect(sent.packets).toBe(2);
       expect(nodes.map(({ engine }) => engine.memberCount)).toEqual(nodes.map(() => 12));
     }
@@ -166,16 +168,16 @@ describe('a newcomer of whom a stranger tells', () => {
     const { group, a, b } = pair();
     vi.spyOn(TableView.prototype, 'slotsEnd', 'get').mockReturnValue(6400);
     const search = vi.spyOn(TableView.prototype, 'slotAt').mockReturnValue(-1);
-    for (let i = 0; i < 100; i++) group.inject(STRANGER, a, alive('b', b.address));
+    for (let i = 0; i < 100; i++) group.inject(UNKNOWN_SENDER, a, alive('b', b.address));
     expect(search).toHaveBeenCalledTimes(1);
-    group.inject(STRANGER, a, alive('new', VICTIM));
+    group.inject(UNKNOWN_SENDER, a, alive('new', VICTIM));
     expect(search).toHaveBeenCalledTimes(2);
   });
 
   it('is seen by all when it answers', () => {
     const { group, nodes } = formed(5);
     const late = group.add('late');
-    group.inject(STRANGER, nodes[0] as TestNode, alive('late', late.address));
+    group.inject(UNKNOWN_SENDER, nodes[0] as TestNode, alive('late', late.address));
     expect(nodes[0]?.status('late')).toBeUndefined();
     group.until(() => nodes.every((node) => node.status('late') === 0), 2000);
   });
@@ -187,7 +189,7 @@ describe('a newcomer of whom a stranger tells', () => {
       nodes.map(({ name }) => name),
       ['late'],
     );
-    group.inject(STRANGER, nodes[0] as TestNode, alive('late', late.address));
+    group.inject(UNKNOWN_SENDER, nodes[0] as TestNode, alive('late', late.address));
     group.run(100);
     heal();
     group.until(() => nodes.every((node) => node.status('late') === 0), 4000);

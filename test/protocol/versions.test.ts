@@ -60,19 +60,19 @@ describe('a member with an impossible version', () => {
 
 describe('isAllowed', () => {
   const networks = ['10.0.0.0/8', '192.168.4.0/22', 'fd00::/8', '1.2.3.4/32'].map((text) => parseCidr(text) as Network);
-  const verdict = (text: string): boolean => {
+  const outcome = (text: string): boolean => {
     const ip = parseIp(text) as Uint8Array;
     return isAllowed(networks, ip, 0, ip.length);
   };
 
   it('an allowed network compares exactly the bits of its prefix', () => {
-    expect(['10.255.0.1', '192.168.7.255', 'fd12::1', '1.2.3.4'].map(verdict)).toEqual([true, true, true, true]);
-    expect(['11.0.0.1', '192.168.8.0', 'fe80::1', '1.2.3.5'].map(verdict)).toEqual([false, false, false, false]);
+    expect(['10.255.0.1', '192.168.7.255', 'fd12::1', '1.2.3.4'].map(outcome)).toEqual([true, true, true, true]);
+    expect(['11.0.0.1', '192.168.8.0', 'fe80::1', '1.2.3.5'].map(outcome)).toEqual([false, false, false, false]);
   });
 
   it('an IPv4 address and its IPv6-mapped form count as the same address', () => {
-    expect(verdict('::ffff:10.1.2.3')).toBe(true);
-    expect(verdict('::ffff:11.1.2.3')).toBe(false);
+    expect(outcome('::ffff:10.1.2.3')).toBe(true);
+    expect(outcome('::ffff:11.1.2.3')).toBe(false);
   });
 
   it('an allowed network with prefix length 0 contains every address of its family', () => {

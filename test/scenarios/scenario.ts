@@ -9,7 +9,7 @@ import { Group, type Observer, type TestNode } from '../helpers/pair.ts';
 import { encodeMessage } from '../wire/encode.ts';
 import { packetWords, parseNews, streamWords } from './words.ts';
 
-/** After this long the members have told each other all news. */
+/** After this long the members have told each other all updates. */
 const SETTLE_MS = 20_000;
 const HOUR_MS = 3_600_000;
 /** For members that do not probe. Their suspicions also last for hours. */
@@ -44,7 +44,7 @@ export class Scenario implements Observer {
   #lines: Line[] = [];
   #logged: ReadonlySet<string> = new Set();
   /**
-   * News by sender and receiver. When a member sends the same news to the same receiver again, the log leaves
+   * Updates by sender and receiver. When a member sends the same update to the same receiver again, the log leaves
    * it out.
    */
   readonly #told = new Set<string>();
@@ -79,7 +79,7 @@ export class Scenario implements Observer {
 
   /**
    * Starts members that know each other. The clock of the log begins after they have told each other all
-   * news.
+   * updates.
    */
   start(
     names: readonly string[],
@@ -139,9 +139,9 @@ export class Scenario implements Observer {
     const words = all.flatMap(({ kind, words, ping }) => {
       if (!this.#logged.has(kind)) return [];
       if (ping) return [`${words} #${this.#number(ping.isAnswer ? receiver : sender, ping.seqNo)}`];
-      const news = `${sender} ${receiver} ${words}`;
-      if (kind === 'news' && this.#told.has(news)) return [];
-      this.#told.add(news);
+      const update = `${sender} ${receiver} ${words}`;
+      if (kind === 'news' && this.#told.has(update)) return [];
+      this.#told.add(update);
       return [words];
     });
     if (words.length > 0) this.say(from, `${words.join(' + ')}${isLost || !to?.isUp ? '   (lost)' : ''}`, [receiver]);
@@ -208,11 +208,11 @@ const COMMANDS = {
    */
   exchange: ({ group }: Scenario, [who = '', whom = '']: readonly string[]) =>
     group.act(group.node(who), (engine, now) => engine.exchange(now, whom)),
-  /** `tell a suspect b 1`: a stranger sends this message about b, with incarnation 1, to a. */
-  tell({ group }: Scenario, [who = '', ...news]: readonly string[]) {
-    const stranger = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
-    const { address } = group.node(news[1] as string);
-    group.inject(stranger, group.node(who), encodeMessage(parseNews(news, address)));
+  /** `tell a suspect b 1`: an unknown sender sends this message about b, with incarnation 1, to a. */
+  tell({ group }: Scenario, [who = '', ...update]: readonly string[]) {
+    const unknownSender = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
+    const { address } = group.node(update[1] as string);
+    group.inject(unknownSender, group.node(who), encodeMessage(parseNews(update, address)));
   },
   /** `members a` shows the members that a knows, with status and incarnation. */
   members(scenario: Scenario, [who = '']: readonly string[]) {

@@ -7,8 +7,8 @@ import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { text } from '../helpers/pair.ts';
-import { openPacket } from '../wire/open-packet.ts';
 import { envelopeOptions } from '../wire/envelope-options.ts';
+import { openPacket } from '../wire/open-packet.ts';
 
 export interface Said {
   readonly kind: 'probes' | 'news' | 'streams';
@@ -39,7 +39,7 @@ export function streamWords(bytes: Uint8Array): Said {
 function messageWords(message: Message): Said {
   switch (message.type) {
     case 'ping':
-      // Nobody answers a ping with number 0. It is a beat of the ring.
+      // Nobody answers a ping with number 0. It is a heartbeat of the ring.
       if (message.seqNo === 0) return { kind: 'probes', words: 'beat' };
       return { kind: 'probes', words: 'ping', ping: { seqNo: message.seqNo, isAnswer: false } };
     case 'ack':
@@ -73,7 +73,7 @@ function pushPullWords(bytes: Uint8Array): string {
   return `my members: ${words.sort().join(', ')}`;
 }
 
-/** News as a message: ['suspect', 'b', '1']. */
+/** An update as a message: ['suspect', 'b', '1']. */
 export function parseNews([type, name = '', incarnation]: readonly string[], { ip, port }: Address): Message {
   const about = { node: text(name), incarnation: Number(incarnation) };
   if (type === 'suspect' || type === 'dead') return { type, ...about, from: text('stranger') };

@@ -17,7 +17,7 @@ it.each([
   expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
 });
 
-it.each([55, 101])('a lone member that took the others for invented finds them all again (seed %i)', async (seed) => {
+it.each([55, 101])('a lone member that took the others for spoofed finds them all again (seed %i)', async (seed) => {
   expect((await runCutTrial(seed)).problem).toBeUndefined();
 });
 

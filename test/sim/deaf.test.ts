@@ -28,7 +28,7 @@ test.each([
   },
 );
 
-test('a member that hears nothing is not declared dead when one of its beats is missing, too', () => {
+test('a member that hears nothing is not declared dead when one of its heartbeats is missing, too', () => {
   for (let seed = 1; seed <= 40; seed++) {
     const sim = new Simulation({ seed, profile: 'fast' });
     const [deaf] = sim.addNodes(5) as [SimNode];

@@ -109,7 +109,7 @@ describe('a simulated cluster with delta push-pull', () => {
       tuning: { deltaSync: true, gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 5000 },
     });
     // More than 16 members, so that exchanges begin with a sketch and need three messages when both sides
-    // have news.
+    // have updates.
     sim.addNodes(24);
     sim.joinAll();
     for (const { name } of sim.up) sim.act(name, (engine, now) => engine.setMeta(now, bytesOf(`of ${name}`)));

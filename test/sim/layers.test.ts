@@ -1,5 +1,5 @@
 // In the end all hearsay members know which layers a member runs. This also works when memberlist members are
-// between them, which pass on neither the extension word nor the layers.
+// between them, which pass on neither the capability flags nor the layers.
 import { describe, expect, it } from 'vitest';
 import { DIGEST } from '../../src/kernels/layout.ts';
 import { coordinates } from '../../src/layers/coordinates/coordinates.ts';

@@ -77,7 +77,7 @@ test('an old accusation by somebody unknown, about a member of another zone, sen
   expect(engine.stats.packetsSent).toBe(before);
 });
 
-test('a member that claims to be the oldest and passes nothing on delays no news', () => {
+test('a member that claims to be the oldest and passes nothing on delays no updates', () => {
   const { sim, lines } = zonedCluster({ sizes: [8, 8] });
   sim.addNode('rome-liar', { zone: 'rome', tags: { started: '0' } });
   sim.joinAll();
@@ -89,7 +89,7 @@ test('a member that claims to be the oldest and passes nothing on delays no news
   }
 });
 
-test('when all relays of a zone pass nothing on, its news arrives all the same', () => {
+test('when all relays of a zone pass nothing on, its updates arrive all the same', () => {
   const { sim, lines } = zonedCluster({ sizes: [8, 8] });
   const liars = [0, 1, 2].map((i) => `rome-liar-${i}`);
   for (const liar of liars) sim.addNode(liar, { zone: 'rome', tags: { started: '0' } });
@@ -100,7 +100,7 @@ test('when all relays of a zone pass nothing on, its news arrives all the same',
   sim.until(() => sim.isConverged(), 300_000);
 });
 
-test('a flood of news in one zone crosses the line only in part', () => {
+test('a flood of updates in one zone crosses the line only in part', () => {
   const { sim, lines } = zonedCluster({ sizes: [4, 4] });
   sim.run(5000);
   const { engine, address } = sim.node('rome-0');
@@ -114,7 +114,7 @@ test('a flood of news in one zone crosses the line only in part', () => {
   }
   expect(engine.stats.zoneNewsHeld).toBeGreaterThan(3900);
   sim.run(900);
-  // Two copies of 2,000 messages, a little more in the meantime, and beats.
+  // Two copies of 2,000 messages, a little more in the meantime, and heartbeats.
   expect(lines.bytes - before).toBeLessThan(2 * 2200 * 200);
 });
 

@@ -32,7 +32,7 @@ test('a zone that is cut off is one event for each member, and nobody dies', () 
     const lost = zoneOfName(name) === 'rome' ? ['lost oslo', 'lost paris'] : ['lost rome'];
     expect(zoneEvents.get(name)?.sort()).toEqual(lost);
   }
-  // News of the meantime arrives when the line is back.
+  // Updates of the meantime arrive when the line is back.
   sim.crash('rome-2');
   sim.crash('paris-3');
   sim.run(10_000);
@@ -102,7 +102,7 @@ test('after an hour the members of a lost zone are declared dead, and they come 
   expect(zoneEvents.get('paris-1')).toEqual(['lost rome', 'back rome']);
 });
 
-test('the news after the death of all three relays of a zone crosses within two seconds', () => {
+test('the update after the death of all three relays of a zone crosses within two seconds', () => {
   const { sim } = zonedCluster({ sizes: [10, 10], lineMs: LINE_MS });
   sim.run(5000);
   for (const relay of ['rome-0', 'rome-1', 'rome-2']) sim.crash(relay);
@@ -113,7 +113,7 @@ test('the news after the death of all three relays of a zone crosses within two 
   expect(sim.until(() => others.every(({ engine }) => engine.member(next)?.stalled), 5000)).toBeLessThan(2000);
 });
 
-test('with half of all packets lost between the zones nobody is suspected, and news still arrives', () => {
+test('with half of all packets lost between the zones nobody is suspected, and updates still arrive', () => {
   const { sim, lines, zoneEvents } = zonedCluster({ sizes: [8, 8, 8], lineMs: LINE_MS });
   lines.loss = 0.5;
   sim.run(60_000);

@@ -265,7 +265,8 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
 
   it('takes a heartbeat with a new digest, and lets the engine repair a difference', async () => {
     const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
-    const heartbeat = (members) => twin.envelope.encode(ping(0, encodeDigests({ members, checksums: new Map() })), false);
+    const heartbeat = (members) =>
+      twin.envelope.encode(ping(0, encodeDigests({ members, checksums: new Map() })), false);
     for (const digest of [1, 2, 3]) await send(heartbeat(digest));
     expect([counts.passedOn, native.engine.stats.ringBeatsReceived]).toEqual([1, 3]);
     expect(stateOf(native)).toEqual(stateOf(twin));

@@ -5,7 +5,7 @@ import { parseIp } from '../../src/util/address.ts';
 const ip = (text: string): Uint8Array => parseIp(text) as Uint8Array;
 
 /**
- * Slots for streams, of which strangers may use `max - max / 4`, and what happened to each stream that asked
+ * Slots for streams, of which unknown senders may use `max - max / 4`, and what happened to each stream that asked
  * for one.
  */
 function slots(max: number, members: readonly string[] = [], perHostMax?: number) {
@@ -61,7 +61,7 @@ describe('the slots of accepted streams', () => {
     expect(open('2001:db8:1:3::1', 'd')).toBeDefined();
   });
 
-  it('a quarter of the stream slots is kept for members, whom no stranger replaces', () => {
+  it('a quarter of the stream slots is kept for members, whom no unknown sender replaces', () => {
     const { open, closed } = slots(4, ['10.0.1.1']);
     for (let i = 1; i <= 3; i++) expect(open(`10.0.0.${i}`, `stranger ${i}`)).toBeDefined();
     expect(open('10.0.0.4', 'stranger 4')).toBeUndefined();

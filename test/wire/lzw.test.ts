@@ -42,8 +42,8 @@ describe('LZW', () => {
   });
 
   it.each(lzw.decode)('an LZW body is accepted or refused as by memberlist: $note', ({ body, error }) => {
-    const verdict = readCompressBody(fromHex(body));
-    expect(verdict >= 0, String(verdict)).toBe(error === '');
+    const outcome = readCompressBody(fromHex(body));
+    expect(outcome >= 0, String(outcome)).toBe(error === '');
   });
 
   it('an empty LZW stream has three bytes', () => {

@@ -109,7 +109,7 @@ describe('messages', () => {
     expect(decodeMessage(fromHex('6380'))).toBe(-REJECT.unknownType);
   });
 
-  it('the extension word and the layers are written in key order, and older readers can skip them', () => {
+  it('the capability flags and the layers are written in key order, and older readers can skip them', () => {
     const ext = 0x0701;
     const layers = 0x80000003;
     const node = bytesOf('n');

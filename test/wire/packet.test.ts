@@ -6,8 +6,8 @@ import { Keyring } from '../../src/wire/keyring.ts';
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { vectors } from '../helpers/files.ts';
 import { encodeMessage } from './encode.ts';
+import { envelopeOptions, fixedNonce } from './envelope-options.ts';
 import { openPacket } from './open-packet.ts';
-import { fixedNonce, envelopeOptions } from './envelope-options.ts';
 import type { LayerCase } from './vector-types.ts';
 
 const cases = vectors<{ cases: LayerCase[] }>('packet-layers').cases.map((row) => ({

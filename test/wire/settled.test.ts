@@ -163,8 +163,8 @@ describe('the settled wire format', () => {
     const hello = parseLeafMessage(bytesIn('leaf: hello'));
     expect([hello?.kind, hello?.number, hello?.word(2), hello?.after(3)]).toEqual([0, 2 ** 40 + 1, 4, bytesOf('leaf')]);
     expect(parseLeafMessage(bytesIn('leaf: beat'))?.word(1)).toBe(3);
-    const news = parseFrame(bytesIn('leaf: letter'))?.fields;
-    expect([news?.u32(), news?.u32(), news?.text(), news?.rest()]).toEqual([6, 7, 'a', bytesOf('hello')]);
+    const update = parseFrame(bytesIn('leaf: letter'))?.fields;
+    expect([update?.u32(), update?.u32(), update?.text(), update?.rest()]).toEqual([6, 7, 'a', bytesOf('hello')]);
     expect(bytesIn('message of a layer')[0]).toBe(MESSAGE.layer);
   });
 

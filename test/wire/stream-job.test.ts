@@ -59,10 +59,10 @@ describe.each([
 
 describe('an encrypted frame', () => {
   const envelope = new StreamEnvelope(envelopeOptions({ keys: [KEY] }));
-  const stranger = new StreamEnvelope(envelopeOptions({ keys: [new Uint8Array(16).fill(8)] }));
+  const unknownSender = new StreamEnvelope(envelopeOptions({ keys: [new Uint8Array(16).fill(8)] }));
 
-  it('a large encrypted frame is not decrypted at once, because strangers can send it too', () => {
-    const wire = stranger.wrap(message(2 * LARGE_BYTES), true);
+  it('a large encrypted frame is not decrypted at once, because unknown senders can send it too', () => {
+    const wire = unknownSender.wrap(message(2 * LARGE_BYTES), true);
     const reader = envelope.reader(true);
     const job = jobOf(reader.pushOrDefer(wire));
     const settled = reader.finishJob(open(structuredClone(job), {}));
@@ -85,7 +85,7 @@ describe('an encrypted frame', () => {
   });
 
   it('a small encrypted frame is decrypted at once', () => {
-    expect(envelope.reader(true).pushOrDefer(stranger.wrap(message(1000), true))).toMatchObject({ kind: 'error' });
+    expect(envelope.reader(true).pushOrDefer(unknownSender.wrap(message(1000), true))).toMatchObject({ kind: 'error' });
   });
 });
 

@@ -5,14 +5,14 @@ import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
 import { decodeMessage } from '../../src/wire/decode.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import type { EnvelopeOptions } from '../../src/wire/packet.ts';
-import { type StreamResult, StreamEnvelope } from '../../src/wire/stream.ts';
+import { StreamEnvelope, type StreamResult } from '../../src/wire/stream.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
 import { vectors } from '../helpers/files.ts';
 import { encoded } from './encode.ts';
+import { envelopeOptions, fixedNonce } from './envelope-options.ts';
 import { mutatedFrom } from './mutated.ts';
 import { annotate, encodePushPull, messageNote, nodeState, type StreamNote } from './push-pull.ts';
-import { fixedNonce, envelopeOptions } from './envelope-options.ts';
 import type { Direction, Exchange } from './vector-types.ts';
 
 const exchanges = vectors<{ exchanges: Exchange[] }>('streams').exchanges;
@@ -115,10 +115,10 @@ describe('recorded bad input', () => {
 
 describe('stream reader', () => {
   const plain = new StreamEnvelope(envelopeOptions({}));
-  const encoded = new StreamEnvelope(envelopeOptions({ keys: [KEY], label: 'blue', compression: true }));
+  const encrypted = new StreamEnvelope(envelopeOptions({ keys: [KEY], label: 'blue', compression: true }));
 
   it('the side that opens a stream must send the label, and the other side must not', () => {
-    expect(errorOf(read(encoded, true, encoded.wrap(PING, false), 5))).toEqual({
+    expect(errorOf(read(encrypted, true, encrypted.wrap(PING, false), 5))).toEqual({
       code: REJECT.labelMismatch,
       answer: '',
     });
@@ -138,8 +138,11 @@ describe('stream reader', () => {
   it('the label is authenticated in both directions', () => {
     const other = new StreamEnvelope(envelopeOptions({ keys: [KEY], label: 'teal' }));
     const ack = fromHex('0282a75061796c6f6164c0a55365714e6f01');
-    expect(errorOf(read(other, false, encoded.wrap(ack, false), 9))).toEqual({ code: REJECT.decryptFailed, answer: '' });
-    expect(toHex(messageOf(read(encoded, false, encoded.wrap(ack, false), 9)))).toBe(toHex(ack));
+    expect(errorOf(read(other, false, encrypted.wrap(ack, false), 9))).toEqual({
+      code: REJECT.decryptFailed,
+      answer: '',
+    });
+    expect(toHex(messageOf(read(encrypted, false, encrypted.wrap(ack, false), 9)))).toBe(toHex(ack));
   });
 
   it('encrypted and plain streams are read while encryption is being switched on', () => {
@@ -285,7 +288,7 @@ describe('stream reader', () => {
   });
 
   it('a stream gives the same result however it is cut, and never throws', () => {
-    const envelopes = [plain, encoded, new StreamEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false }))];
+    const envelopes = [plain, encrypted, new StreamEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false }))];
     const samples = exchanges.flatMap(({ stream }) => stream.flatMap(({ hex }) => (hex ? [fromHex(hex)] : [])));
     samples.push(
       ...[PING, encodePushPull(true, [nodeState('a'), nodeState('b')], bytesOf('state'))].flatMap((m) =>
@@ -300,7 +303,10 @@ describe('stream reader', () => {
         fc.boolean(),
         (bytes, step, acceptor) => {
           for (const envelope of envelopes) {
-            const [whole, cut] = [read(envelope, acceptor, bytes, bytes.length || 1), read(envelope, acceptor, bytes, step)];
+            const [whole, cut] = [
+              read(envelope, acceptor, bytes, bytes.length || 1),
+              read(envelope, acceptor, bytes, step),
+            ];
             expect(cut.kind).toBe(whole.kind);
             if (whole.kind === 'message') expect(messageOf(cut)).toEqual(whole.message);
             else expect(errorOf(cut).code).toBe(whole.code);

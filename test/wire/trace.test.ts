@@ -6,9 +6,9 @@ import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { vectors } from '../helpers/files.ts';
 import { asFields, encoded, encodeMessage, type Fields } from './encode.ts';
+import { envelopeOptions } from './envelope-options.ts';
 import { openPacket } from './open-packet.ts';
 import { annotate, messageNote, type StreamNote } from './push-pull.ts';
-import { envelopeOptions } from './envelope-options.ts';
 import type { TraceEntry } from './vector-types.ts';
 
 const entries = vectors<{ trace: TraceEntry[] }>('cluster-trace-plain').trace.filter(

@@ -4,7 +4,7 @@ import { nextEvent, startNodes } from '../../helpers/clusters.ts';
 import { ask } from '../http/client.ts';
 import { serve } from './serve.ts';
 
-test('an operator learns over HTTP who answers, who agrees, how news spreads and why a member failed', async () => {
+test('an operator learns over HTTP who answers, who agrees, how updates spread and why a member failed', async () => {
   const [a, , c] = await startNodes(['a', 'b', 'c'], { tags: { zone: 'north' } });
   const server = await serve(a);
   const get = async <T>(path: string, method = 'GET'): Promise<T> =>

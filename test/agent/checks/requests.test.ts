@@ -66,7 +66,7 @@ test('a check with TLS sends TLSServerName as SNI, and never an IP', async () =>
 
 test('the certificate has to name TLSServerName, or else the host', () => {
   const certificate = { subject: {}, subjectaltname: 'DNS:db.internal' };
-  const verdict = (tlsName: string) =>
+  const outcome = (tlsName: string) =>
     tlsOptions('10.0.0.7', { verifiesTls: true, tlsName }).checkServerIdentity?.('', certificate as never);
-  expect([verdict('db.internal'), verdict('')]).toMatchObject([undefined, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' }]);
+  expect([outcome('db.internal'), outcome('')]).toMatchObject([undefined, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' }]);
 });

@@ -9,7 +9,7 @@ const LOCAL = { remote: '127.0.0.1', headers: { host: 'localhost:7380' } };
 const REMOTE = { remote: '192.0.2.7', headers: { host: '192.0.2.1:7380' } };
 
 /** 'allowed', or the status and text of the refusal. */
-function verdict(access: Route['access'], head: Partial<RequestHead>, settings: Access = { tokens: [TOKEN] }): string {
+function outcome(access: Route['access'], head: Partial<RequestHead>, settings: Access = { tokens: [TOKEN] }): string {
   const gate = new Gate(settings);
   const whole: RequestHead = { method: 'GET', target: '/', headers: {}, isLocalSocket: false, remote: '', ...head };
   try {
@@ -28,38 +28,38 @@ const withHeaders = (head: typeof LOCAL, headers: Record<string, string>): Parti
 
 describe('who may ask the agent what', () => {
   test('the unix socket may do everything without a token', () => {
-    expect(verdict('write', { isLocalSocket: true }, {})).toBe('allowed');
+    expect(outcome('write', { isLocalSocket: true }, {})).toBe('allowed');
   });
 
   test('this machine may read without a token, and write with one', () => {
-    expect(verdict('read', LOCAL)).toBe('allowed');
-    expect(verdict('read', { ...LOCAL, remote: '0000:0000:0000:0000:0000:ffff:7f00:0001' })).toBe('allowed');
-    expect(verdict('write', LOCAL)).toMatch(/^401 .*--unix-socket/);
-    expect(verdict('write', withHeaders(LOCAL, BEARER))).toBe('allowed');
+    expect(outcome('read', LOCAL)).toBe('allowed');
+    expect(outcome('read', { ...LOCAL, remote: '0000:0000:0000:0000:0000:ffff:7f00:0001' })).toBe('allowed');
+    expect(outcome('write', LOCAL)).toMatch(/^401 .*--unix-socket/);
+    expect(outcome('write', withHeaders(LOCAL, BEARER))).toBe('allowed');
   });
 
   test('programs on this machine may register themselves without a token, others as they may write', () => {
-    expect(verdict('local', LOCAL)).toBe('allowed');
-    expect(verdict('local', withHeaders(LOCAL, { origin: 'http://evil.example' }))).toMatch(/^403 /);
-    expect(verdict('local', withHeaders(LOCAL, { host: 'evil.example' }))).toMatch(/^421 /);
-    expect(verdict('local', REMOTE)).toMatch(/^401 /);
-    expect(verdict('local', withHeaders(REMOTE, BEARER))).toMatch(/^403 .*--allow-remote-write/);
-    expect(verdict('local', withHeaders(REMOTE, BEARER), { tokens: [TOKEN], allowsRemoteWrite: true })).toBe('allowed');
+    expect(outcome('local', LOCAL)).toBe('allowed');
+    expect(outcome('local', withHeaders(LOCAL, { origin: 'http://evil.example' }))).toMatch(/^403 /);
+    expect(outcome('local', withHeaders(LOCAL, { host: 'evil.example' }))).toMatch(/^421 /);
+    expect(outcome('local', REMOTE)).toMatch(/^401 /);
+    expect(outcome('local', withHeaders(REMOTE, BEARER))).toMatch(/^403 .*--allow-remote-write/);
+    expect(outcome('local', withHeaders(REMOTE, BEARER), { tokens: [TOKEN], allowsRemoteWrite: true })).toBe('allowed');
   });
 
   test('other machines read with a token, and write when that is switched on', () => {
-    expect(verdict('open', REMOTE)).toBe('allowed');
-    expect(verdict('read', REMOTE)).toMatch(/^401 .*another machine needs a token/);
-    expect(verdict('read', REMOTE, {})).toMatch(/^401 .*start the agent with --http-tokens FILE/);
-    expect(verdict('read', withHeaders(REMOTE, BEARER))).toBe('allowed');
-    expect(verdict('write', withHeaders(REMOTE, BEARER))).toMatch(/^403 .*--allow-remote-write/);
+    expect(outcome('open', REMOTE)).toBe('allowed');
+    expect(outcome('read', REMOTE)).toMatch(/^401 .*another machine needs a token/);
+    expect(outcome('read', REMOTE, {})).toMatch(/^401 .*start the agent with --http-tokens FILE/);
+    expect(outcome('read', withHeaders(REMOTE, BEARER))).toBe('allowed');
+    expect(outcome('write', withHeaders(REMOTE, BEARER))).toMatch(/^403 .*--allow-remote-write/);
     const settings = { tokens: [TOKEN], allowsRemoteWrite: true };
-    expect(verdict('write', withHeaders(REMOTE, BEARER), settings)).toBe('allowed');
-    expect(verdict('write', REMOTE, settings)).toMatch(/^401 /);
+    expect(outcome('write', withHeaders(REMOTE, BEARER), settings)).toBe('allowed');
+    expect(outcome('write', REMOTE, settings)).toMatch(/^401 /);
   });
 
   test('a client whose address is not known counts as another machine', () => {
-    expect(verdict('read', { remote: '' })).toMatch(/^401 /);
+    expect(outcome('read', { remote: '' })).toMatch(/^401 /);
   });
 
   test('a wrong token is refused, also where none is needed', () => {
@@ -69,23 +69,23 @@ describe('who may ask the agent what', () => {
       { 'x-consul-token': 'wrong' },
       { 'sec-websocket-protocol': 'hearsay, token.d3Jvbmc' },
     ]) {
-      expect(verdict('read', withHeaders(LOCAL, headers)), JSON.stringify(headers)).toMatch(/^401 .*not valid/);
+      expect(outcome('read', withHeaders(LOCAL, headers)), JSON.stringify(headers)).toMatch(/^401 .*not valid/);
     }
   });
 
   test('while no token is configured, one that is sent is ignored, and so is an empty one', () => {
     const leftOver = { 'x-consul-token': 'of-consul' };
-    expect(verdict('local', withHeaders(LOCAL, leftOver), {})).toBe('allowed');
-    expect(verdict('write', withHeaders(LOCAL, leftOver), {})).toMatch(/^401 /);
-    expect(verdict('read', withHeaders(REMOTE, BEARER), {})).toMatch(/^401 /);
-    expect(verdict('read', withHeaders(LOCAL, { ...BEARER, host: 'evil.example' }), {})).toMatch(/^421 /);
-    expect(verdict('read', withHeaders(LOCAL, { 'x-consul-token': '' }))).toBe('allowed');
+    expect(outcome('local', withHeaders(LOCAL, leftOver), {})).toBe('allowed');
+    expect(outcome('write', withHeaders(LOCAL, leftOver), {})).toMatch(/^401 /);
+    expect(outcome('read', withHeaders(REMOTE, BEARER), {})).toMatch(/^401 /);
+    expect(outcome('read', withHeaders(LOCAL, { ...BEARER, host: 'evil.example' }), {})).toMatch(/^421 /);
+    expect(outcome('read', withHeaders(LOCAL, { 'x-consul-token': '' }))).toBe('allowed');
   });
 
   test('a token comes as a bearer, as in Consul, or with the protocols of a WebSocket', () => {
     const carrier = `token.${Buffer.from(TOKEN).toString('base64url')}`;
     for (const headers of [BEARER, { 'x-consul-token': TOKEN }, { 'sec-websocket-protocol': `hearsay, ${carrier}` }]) {
-      expect(verdict('read', withHeaders(REMOTE, headers)), JSON.stringify(headers)).toBe('allowed');
+      expect(outcome('read', withHeaders(REMOTE, headers)), JSON.stringify(headers)).toBe('allowed');
     }
   });
 
@@ -102,21 +102,21 @@ describe('who may ask the agent what', () => {
 
   test('a name that leads to this machine by DNS rebinding gets nothing without a token', () => {
     const rebound = withHeaders(LOCAL, { host: 'evil.example:7380' });
-    expect(verdict('read', rebound)).toMatch(/^421 .*--http-name evil.example/);
-    expect(verdict('read', rebound, { hostNames: ['Evil.example'] })).toBe('allowed');
-    expect(verdict('read', withHeaders(LOCAL, { host: '127.0.0.1.evil.example' }))).toMatch(/^421 /);
+    expect(outcome('read', rebound)).toMatch(/^421 .*--http-name evil.example/);
+    expect(outcome('read', rebound, { hostNames: ['Evil.example'] })).toBe('allowed');
+    expect(outcome('read', withHeaders(LOCAL, { host: '127.0.0.1.evil.example' }))).toMatch(/^421 /);
     for (const host of ['127.0.0.1:7380', '[::1]:7380', 'LOCALHOST', 'agent.localhost:1'])
-      expect(verdict('read', withHeaders(LOCAL, { host })), host).toBe('allowed');
+      expect(outcome('read', withHeaders(LOCAL, { host })), host).toBe('allowed');
   });
 
   test('another page in a browser on this machine gets nothing, the own page does', () => {
     for (const origin of ['http://evil.example', 'http://localhost:3000', 'null'])
-      expect(verdict('read', withHeaders(LOCAL, { origin })), origin).toMatch(/^403 /);
-    expect(verdict('read', withHeaders(LOCAL, { origin: 'http://localhost:7380' }))).toBe('allowed');
+      expect(outcome('read', withHeaders(LOCAL, { origin })), origin).toMatch(/^403 /);
+    expect(outcome('read', withHeaders(LOCAL, { origin: 'http://localhost:7380' }))).toBe('allowed');
   });
 
   test('what a proxy on this machine passes on comes from elsewhere', () => {
-    expect(verdict('read', LOCAL, { isBehindProxy: true })).toMatch(/^401 /);
-    expect(verdict('read', withHeaders(LOCAL, { 'x-forwarded-for': '192.0.2.7' }))).toMatch(/^401 .*a proxy/);
+    expect(outcome('read', LOCAL, { isBehindProxy: true })).toMatch(/^401 /);
+    expect(outcome('read', withHeaders(LOCAL, { 'x-forwarded-for': '192.0.2.7' }))).toMatch(/^401 .*a proxy/);
   });
 });

@@ -39,9 +39,9 @@ test('in the pool of Consul each clean stop is a leave, which removes the node f
 
 test('Consul refuses a member of another datacenter, and one without the flag; the log says so', async () => {
   await startConsul(cleanup);
-  const stranger = await startMember(`${CONSUL}:8301`, '--serf-pool', '--tag', 'role=node,dc=dc2');
-  await logs(stranger, 'the Serf pool refuses this node');
-  await stranger.stop();
+  const outsider = await startMember(`${CONSUL}:8301`, '--serf-pool', '--tag', 'role=node,dc=dc2');
+  await logs(outsider, 'the Serf pool refuses this node');
+  await outsider.stop();
   await logs(await startMember(`${CONSUL}:8301`), '--serf-pool');
   expect((await run('consul', ['members'])).stdout).not.toContain('ours');
 });

@@ -1,4 +1,4 @@
-// The parts below the map: bytes in pages, keys and values, rumors from strangers.
+// The parts below the map: bytes in pages, keys and values, rumors from unknown senders.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { MapUnicast } from '../../../src/layers/maps.ts';

@@ -235,7 +235,7 @@ describe('scuttlebutt', () => {
     expect(b.log.version('a')).toMatchObject({ max: 500, ahead: [] });
   });
 
-  it('scuttlebutt: the writer with most news is sent first, and after a break only the rest', () => {
+  it('scuttlebutt: the writer with the most updates is sent first, and after a break only the rest', () => {
     const [a, b] = [new RegisterStore('a'), new RegisterStore('b')];
     const [few, many] = [new RegisterStore('few'), new RegisterStore('many')];
     for (let i = 1; i <= 5; i++) a.apply(i, [few.write(bytes(`few ${i}`), new Uint8Array(10), i)], []);

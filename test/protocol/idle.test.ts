@@ -1,4 +1,4 @@
-// Members of the fast profile at rest (protocol §24.8): they probe less while nothing happens, and all
+// Idle members of the fast profile (protocol §24.8): they probe less while nothing happens, and all
 // failures are still found.
 import { describe, expect, it } from 'vitest';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
@@ -9,7 +9,7 @@ import { STATUS } from '../../src/wire/constants.ts';
 import { sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-/** Members of which nobody has had news for some seconds. */
+/** Members about which nobody has had an update for some seconds. */
 function calm(n: number, seed = 1, lanNames: readonly string[] = []): Simulation {
   const sim = new Simulation({ seed, profile: 'fast', history: 0, rejoinIntervalMs: 0 });
   const lan: Partial<EngineConfig> = { ringIntervalMs: 0, urgentNews: false };
@@ -42,16 +42,16 @@ describe('a calm cluster', () => {
     const ring = names.sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));
     for (let seed = 1; seed <= sweep(2, 6); seed++) {
       const sim = calm(100, seed);
-      const [deaf, victim, witness] = ring.slice(10 * seed) as [string, string, string];
+      const [deaf, victim, indirectProber] = ring.slice(10 * seed) as [string, string, string];
       sim.rule(({ to }) => (to === deaf ? 'drop' : undefined));
       sim.crash(victim);
-      const status = (): number | undefined => sim.node(witness).engine.member(victim)?.status;
-      // The next member on the ring probes it within four seconds. The verdict takes one and a half.
+      const status = (): number | undefined => sim.node(indirectProber).engine.member(victim)?.status;
+      // The next member on the ring probes it within four seconds. The dead declaration takes one and a half.
       sim.until(() => status() === STATUS.dead, 6000);
     }
   });
 
-  it('members on one LAN have no distances to learn, and rest after one walk', () => {
+  it('members on one LAN have no distances to learn, and become idle after one round of probes', () => {
     const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
     sim.addNodes(5, 'n');
     sim.joinAll();

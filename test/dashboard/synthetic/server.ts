@@ -4,15 +4,22 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { WebSocketServer } from 'ws';
 import type { Change } from '../../../src/agent/view/messages.ts';
-import { inventEntries, inventInstances, inventMaps, inventNetwork, inventServices, inventTraffic } from './answers.ts';
-import type { InventedCluster } from './cluster.ts';
+import {
+  generateEntries,
+  generateInstances,
+  generateMaps,
+  generateNetwork,
+  generateServices,
+  generateTraffic,
+} from './answers.ts';
+import type { SyntheticCluster } from './cluster.ts';
 
 const HEARTBEAT_MS = 1000;
 const TYPES: Readonly<Record<string, string>> = { html: 'text/html', js: 'text/javascript', css: 'text/css' };
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-export interface InventedServer {
+export interface SyntheticServer {
   readonly url: string;
   /** Lets time pass in the cluster, and tells the viewers what has changed. */
   tell(): void;
@@ -28,11 +35,11 @@ export interface ServeOptions {
 }
 
 /** Serves the dashboard from `folder`, and what an agent of this cluster would answer. */
-export async function serveInvented(
-  cluster: InventedCluster,
+export async function serveSynthetic(
+  cluster: SyntheticCluster,
   folder: string,
   { port = 0, token }: ServeOptions = {},
-): Promise<InventedServer> {
+): Promise<SyntheticServer> {
   const files = new Map(readdirSync(folder).map((name) => [`/${name}`, readFileSync(join(folder, name))]));
   let isBroken = false;
   const json = (response: ServerResponse, value: unknown): void => {
@@ -90,7 +97,7 @@ export async function serveInvented(
   };
 }
 
-function answer(cluster: InventedCluster, method: string, path: string, query: URLSearchParams): unknown {
+function answer(cluster: SyntheticCluster, method: string, path: string, query: URLSearchParams): unknown {
   const now = Date.now();
   const { members, self } = cluster;
   const [, , , what, name = ''] = path.split('/').map(decodeURIComponent);
@@ -104,7 +111,7 @@ function answer(cluster: InventedCluster, method: string, path: string, query: U
     case 'spread':
       return method === 'POST' ? cluster.sendRumor(now) : (cluster.spread(query.get('news') ?? '', now) ?? null);
     case 'services':
-      return name ? inventInstances(members, name) : inventServices(members);
+      return name ? generateInstances(members, name) : generateServices(members);
     case 'shards':
       return [];
     case 'map-names':
@@ -112,14 +119,14 @@ function answer(cluster: InventedCluster, method: string, path: string, query: U
     case 'check':
       return { output: `GET /health: 503 Service Unavailable\n{"database":"no connection","instance":"${name}"}` };
     case 'maps':
-      if (method === 'POST') return inventMaps(members, now)[0];
+      if (method === 'POST') return generateMaps(members, now)[0];
       return name
-        ? inventEntries(name, self, query.get('prefix') ?? '', query.get('after') ?? '', now)
-        : inventMaps(members, now);
+        ? generateEntries(name, self, query.get('prefix') ?? '', query.get('after') ?? '', now)
+        : generateMaps(members, now);
     case 'network':
-      return inventNetwork(members);
+      return generateNetwork(members);
     case 'traffic':
-      return inventTraffic(members, now);
+      return generateTraffic(members, now);
     default:
       return undefined;
   }

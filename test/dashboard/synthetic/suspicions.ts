@@ -1,7 +1,7 @@
 import type { Suspicion, SuspicionStep } from '../../../src/agent/view/messages.ts';
 import { ceilLog10, confirmationsWanted, remainingSuspicionMs } from '../../../src/protocol/base/math.ts';
 import type { Prng } from '../../../src/util/prng.ts';
-import type { Invented } from './members.ts';
+import type { Synthetic } from './members.ts';
 
 /** The whole story of a suspicion, also what has not happened yet. */
 export interface Story extends Suspicion {
@@ -11,12 +11,12 @@ export interface Story extends Suspicion {
 const PROBE_MS = 1000;
 const SUSPICION_MULT = 4;
 
-/** Invents who finds out that `member` does not answer, and how it ends, by the formulas of the protocol. */
-export function inventSuspicion(
+/** Generates who finds out that `member` does not answer, and how it ends, by the formulas of the protocol. */
+export function generateSuspicion(
   prng: Prng,
-  member: Invented,
-  self: Invented,
-  others: readonly Invented[],
+  member: Synthetic,
+  self: Synthetic,
+  others: readonly Synthetic[],
   startedAt: number,
   ending: 'answered' | 'failed',
 ): Story {

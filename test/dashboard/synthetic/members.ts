@@ -1,8 +1,8 @@
 import type { MemberColumns, StateLetter } from '../../../src/agent/view/messages.ts';
 import { Prng } from '../../../src/util/prng.ts';
 
-/** A member of the invented cluster. Distances are on a plane whose unit is one millisecond of round trip. */
-export interface Invented {
+/** A member of the synthetic cluster. Distances are on a plane whose unit is one millisecond of round trip. */
+export interface Synthetic {
   readonly id: number;
   readonly name: string;
   readonly address: string;
@@ -37,9 +37,9 @@ export const DICTIONARIES = {
 };
 
 /** 1, 3, 300 or 10,000 members of services in zones, the same ones each time. */
-export function inventMembers(size: number, now: number): Invented[] {
+export function generateMembers(size: number, now: number): Synthetic[] {
   const prng = new Prng(size);
-  const members: Invented[] = [];
+  const members: Synthetic[] = [];
   const spread = (): number => prng.unit() + prng.unit() + prng.unit() - 1.5;
   for (const [zone, [x, y, most]] of Object.entries(ZONES)) {
     const count = size > 1000 ? most : size > 3 ? (SMALL[zone] ?? 0) : zone === 'eu-west' ? size : 0;
@@ -72,11 +72,11 @@ export function inventMembers(size: number, now: number): Invented[] {
 }
 
 /** Round trip, ms. */
-export function tripMs(a: Invented, b: Invented): number {
+export function tripMs(a: Synthetic, b: Synthetic): number {
   return a === b ? 0 : 0.9 * Math.hypot(a.x - b.x, a.y - b.y) + (a.height + b.height) / 4 + 0.2;
 }
 
-export function toColumns(members: readonly Invented[], self: Invented): MemberColumns {
+export function toColumns(members: readonly Synthetic[], self: Synthetic): MemberColumns {
   // Some are slower than their neighbours.
   const slowness = (id: number): number => (id % 167 === 5 ? 1.6 + (id % 5) / 2 : 1);
   return {

@@ -12,8 +12,8 @@ import type {
 } from '../../../src/agent/view/messages.ts';
 import { Prng } from '../../../src/util/prng.ts';
 import { expected, gossip } from './gossip.ts';
-import { DICTIONARIES, type Invented, inventMembers, toColumns, tripMs } from './members.ts';
-import { inventSuspicion, type Story, storyAt } from './suspicions.ts';
+import { DICTIONARIES, generateMembers, type Synthetic, toColumns, tripMs } from './members.ts';
+import { generateSuspicion, type Story, storyAt } from './suspicions.ts';
 
 const MINUTE = 60_000;
 
@@ -29,15 +29,15 @@ interface News {
   readonly suspicions: Set<Story>;
 }
 
-const noNews = (): News => ({ states: new Map(), events: [], suspicions: new Set() });
+const noUpdates = (): News => ({ states: new Map(), events: [], suspicions: new Set() });
 
 /**
  * A cluster that only looks like one, for sizes that do not run on one machine and for states that are rare:
  * it says what an agent says to its viewers. The same size gives the same members and the same first hour.
  */
-export class InventedCluster {
-  readonly members: Invented[];
-  readonly self: Invented;
+export class SyntheticCluster {
+  readonly members: Synthetic[];
+  readonly self: Synthetic;
   readonly #prng: Prng;
   readonly #events: LiveEvent[] = [];
   readonly #stories: Story[] = [];
@@ -45,17 +45,17 @@ export class InventedCluster {
   #number = 0;
   #nextNews: number;
   /** What the next change has to tell. */
-  #news = noNews();
+  #news = noUpdates();
   #rumor: Spread | undefined;
   /** Ids of members that do not agree. */
   behind: number[] = [];
 
   constructor(size: number, now: number) {
     this.#prng = new Prng(size + 1);
-    this.members = inventMembers(size, now);
-    this.self = this.members.find(({ name }) => name.startsWith('web-1.eu-west')) as Invented;
+    this.members = generateMembers(size, now);
+    this.self = this.members.find(({ name }) => name.startsWith('web-1.eu-west')) as Synthetic;
     this.#nextNews = now + 2000;
-    this.#inventHour(now);
+    this.#generateHour(now);
     this.#events.sort((a, b) => a.at - b.at);
     this.#collectNews();
   }
@@ -84,7 +84,7 @@ export class InventedCluster {
   change(now: number): Change {
     for (const plan of this.#plans.filter(({ at }) => at <= now).sort((a, b) => a.at - b.at)) plan.run(plan.at);
     this.#plans = this.#plans.filter(({ at }) => at > now);
-    if (this.members.length > 3 && now >= this.#nextNews) this.#inventNews(now);
+    if (this.members.length > 3 && now >= this.#nextNews) this.#generateNews(now);
     const { states, events, suspicions } = this.#collectNews();
     return {
       run: `invented-${this.members.length}`,
@@ -144,8 +144,8 @@ export class InventedCluster {
     return this.spread('rumor', now) as Spread;
   }
 
-  spread(news: string, now: number): Spread | undefined {
-    if (news === 'rumor')
+  spread(updates: string, now: number): Spread | undefined {
+    if (updates === 'rumor')
       return this.#rumor && now - this.#rumor.startedAt < 2000
         ? { ...this.#rumor, arrivals: [], isComplete: false }
         : this.#rumor;
@@ -173,7 +173,7 @@ export class InventedCluster {
 
   /** Sets the state of many members at once: what a benchmark needs. */
   flip(ids: readonly number[], state: StateLetter, now: number): void {
-    for (const id of ids) this.#set(this.members[id] as Invented, state, now);
+    for (const id of ids) this.#set(this.members[id] as Synthetic, state, now);
   }
 
   #agent(now: number): AgentInfo {
@@ -208,19 +208,19 @@ export class InventedCluster {
   }
 
   #collectNews(): News {
-    const news = this.#news;
-    this.#news = noNews();
-    return news;
+    const updates = this.#news;
+    this.#news = noUpdates();
+    return updates;
   }
 
-  #say(at: number, kind: LiveEventKind, { id }: Invented, text?: string): void {
+  #say(at: number, kind: LiveEventKind, { id }: Synthetic, text?: string): void {
     const event = { at: Math.round(at), kind, id, ...(text !== undefined && { text }) };
     this.#events.push(event);
     if (this.#events.length > 4000) this.#events.splice(0, 1000);
     this.#news.events.push(event);
   }
 
-  #set(member: Invented, state: StateLetter, at: number): void {
+  #set(member: Synthetic, state: StateLetter, at: number): void {
     member.state = state;
     member.since = Math.round(at);
     this.#news.states.set(member.id, [member.id, state, member.since]);
@@ -232,9 +232,9 @@ export class InventedCluster {
     else this.#plans.push({ at, run });
   }
 
-  #suspect(member: Invented, at: number, ending: 'answered' | 'failed', now = at): void {
+  #suspect(member: Synthetic, at: number, ending: 'answered' | 'failed', now = at): void {
     const others = this.members.filter((one) => one !== member && one.state === 'a');
-    const story = inventSuspicion(this.#prng, member, this.self, others, Math.round(at), ending);
+    const story = generateSuspicion(this.#prng, member, this.self, others, Math.round(at), ending);
     this.#stories.push(story);
     for (const { afterMs } of story.steps) this.#plan(at + afterMs, now, () => this.#news.suspicions.add(story));
     this.#plan(at, now, (moment) => {
@@ -247,29 +247,29 @@ export class InventedCluster {
     });
   }
 
-  #leave(member: Invented, at: number): void {
+  #leave(member: Synthetic, at: number): void {
     this.#set(member, 'l', at);
     this.#say(at, 'left', member);
   }
 
-  #join(member: Invented, at: number): void {
+  #join(member: Synthetic, at: number): void {
     this.#set(member, 'a', at);
     this.#say(at, 'joined', member);
   }
 
-  #block(member: Invented, at: number): void {
+  #block(member: Synthetic, at: number): void {
     this.#set(member, 'b', at);
     this.#say(at, 'blocked', member);
   }
 
-  #someone(): Invented {
+  #someone(): Synthetic {
     for (;;) {
-      const member = this.members[this.#prng.below(this.members.length)] as Invented;
+      const member = this.members[this.#prng.below(this.members.length)] as Synthetic;
       if (member.state === 'a' && member !== this.self) return member;
     }
   }
 
-  #inventHour(now: number): void {
+  #generateHour(now: number): void {
     const size = this.members.length;
     const ago = (minutes: number): number => now - minutes * MINUTE;
     if (size < 4) {
@@ -286,7 +286,7 @@ export class InventedCluster {
     // A rack fails.
     const rack = this.members.findIndex(({ name }) => name === (size > 300 ? 'db-40.eu-north' : 'db-4.us-east'));
     for (let i = 0; i < (size > 300 ? 8 : 1); i++)
-      this.#suspect(this.members[rack + i] as Invented, ago(14) + i * 230, 'failed', now);
+      this.#suspect(this.members[rack + i] as Synthetic, ago(14) + i * 230, 'failed', now);
     const weak = this.#someone();
     for (let i = 0; i < (size > 300 ? 22 : 9); i++)
       this.#suspect(i % 5 === 0 ? weak : this.#someone(), ago(2 + this.#prng.below(57)), 'answered', now);
@@ -302,7 +302,7 @@ export class InventedCluster {
   }
 
   /** Something happens every few seconds. */
-  #inventNews(now: number): void {
+  #generateNews(now: number): void {
     this.#nextNews = now + (this.members.length > 300 ? 3000 : 12_000) * (0.5 + this.#prng.unit());
     const dice = this.#prng.below(10);
     const member = this.#someone();

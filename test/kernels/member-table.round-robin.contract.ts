@@ -14,7 +14,7 @@ function fill(rig: Rig, count: number): void {
 }
 
 /** Probing, sampling, encoding, and the arena itself. */
-export function memberTableWalkContract(engine: TableEngine): void {
+export function memberTableRoundRobinContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: probing order`, () => {
     it('each round of probes visits every other living member once, in a new order', () => {
       const rig = startedRig(engine);
@@ -177,7 +177,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
       );
     });
 
-    it('missing metadata is written as nil, and an extension word as Hs', () => {
+    it('missing metadata is written as nil, and capability flags as Hs', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n', 200, { port: 80, ext: word(0x102) })]);
       const out = Buffer.alloc(200);
@@ -190,7 +190,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
       expect(text()).toMatch(/a5537461746503a356736ea6010502000000$/);
     });
 
-    it('the layers are written before the extension word', () => {
+    it('the layers are written before the capability flags', () => {
       const rig = new Rig(engine);
       rig.merge(0, [alive('n', 1, { ext: word(1), layers: 0x10003 })]);
       const out = Buffer.alloc(200);

@@ -1,5 +1,5 @@
 // @module-tag slow
-// Thousands of invented members in a cluster of twelve, told by members that lie. Failure detection must stay
+// Thousands of spoofed members in a cluster of twelve, told by members that lie. Failure detection must stay
 // as fast as before, and new members can still join.
 import { describe, expect, it, vi } from 'vitest';
 import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
@@ -37,8 +37,8 @@ function tell(sim: Simulation, liar: SimNode, first: number, count: number): voi
 
 const sees = (node: SimNode, name: string): number | undefined => node.member(name)?.status;
 
-describe('thousands of invented members', () => {
-  it('thousands of invented members do not hide a real failure', () => {
+describe('thousands of spoofed members', () => {
+  it('thousands of spoofed members do not hide a real failure', () => {
     const { sim } = flooded();
     sim.crash('n5');
     const foundMs = sim.until(() => sim.up.every((node) => sees(node, 'n5') === STATUS.dead), 20_000);
@@ -46,7 +46,7 @@ describe('thousands of invented members', () => {
     expect(sim.up.every((node) => sim.up.every(({ name }) => sees(node, name) === STATUS.alive))).toBe(true);
   });
 
-  it('thousands of invented members do not prevent a join, and are not passed on', () => {
+  it('thousands of spoofed members do not prevent a join, and are not passed on', () => {
     const { sim, nodes } = flooded();
     const late = sim.addNode('late');
     sim.act('late', (engine, now) => engine.join(now, [(nodes[0] as SimNode).address]));
@@ -57,7 +57,7 @@ describe('thousands of invented members', () => {
     sim.until(() => sim.up.every((node) => sees(node, 'late') === STATUS.dead), 20_000);
   });
 
-  it('a member that finds nobody real to probe looks at each invented one at most once in a period', () => {
+  it('a member that finds nobody real to probe looks at each spoofed one at most once in a period', () => {
     const sim = joined(MEMBERS, { seed: 3 }, 30_000);
     const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, MADE_UP);
@@ -73,7 +73,7 @@ describe('thousands of invented members', () => {
     expect(looksPerPeriod).toBeLessThan(2 * MADE_UP);
   });
 
-  it('invented members fill at most a quarter of the table once they are known not to answer', () => {
+  it('spoofed members fill at most a quarter of the table once they are known not to answer', () => {
     const sim = joined(MEMBERS, { seed: 3, tuning: { membersMax: 8192 } }, 30_000);
     const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, 500);
@@ -84,7 +84,7 @@ describe('thousands of invented members', () => {
     expect(engine.stats.refusedByMembersMax).toBeGreaterThan(6000);
   });
 
-  it('a node can join through a member whose table is full of invented members', () => {
+  it('a node can join through a member whose table is full of spoofed members', () => {
     const sim = joined(4, { seed: 3, tuning: { membersMax: 2048 } }, 5000);
     const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, 20_000);
@@ -96,7 +96,7 @@ describe('thousands of invented members', () => {
     sim.until(() => nodes.every((node) => sees(node, 'late') === STATUS.alive), 3000);
   });
 
-  it('invented members are forgotten after some minutes', () => {
+  it('spoofed members are forgotten after some minutes', () => {
     const { sim } = flooded();
     sim.until(() => sim.isConverged(), 600_000);
     expect(sim.up).toHaveLength(MEMBERS);

@@ -8,11 +8,11 @@ import type {
   Traffic,
 } from '../../../src/agent/view/messages.ts';
 import { Prng } from '../../../src/util/prng.ts';
-import { DICTIONARIES, type Invented, tripMs } from './members.ts';
+import { DICTIONARIES, type Synthetic, tripMs } from './members.ts';
 
 /** Answers of an agent that depend on the members alone. */
 
-export function inventServices(members: readonly Invented[]): ServiceSummary[] {
+export function generateServices(members: readonly Synthetic[]): ServiceSummary[] {
   return DICTIONARIES.services.flatMap((name, service) => {
     const own = members.filter((member) => member.service === service && member.state !== 'l');
     if (own.length === 0 || name === '') return [];
@@ -30,12 +30,12 @@ export function inventServices(members: readonly Invented[]): ServiceSummary[] {
   });
 }
 
-export function inventInstances(members: readonly Invented[], name: string): ServiceDetails {
+export function generateInstances(members: readonly Synthetic[], name: string): ServiceDetails {
   const own = members.filter(({ service, state }) => DICTIONARIES.services[service] === name && state !== 'l');
   return { name, isDown: false, instances: own.map((member) => toInstance(member, name)) };
 }
 
-function toInstance({ name: member, address, since, state }: Invented, service: string): ServiceInstance {
+function toInstance({ name: member, address, since, state }: Synthetic, service: string): ServiceInstance {
   return {
     service,
     id: `${member}/${service}:8080`,
@@ -48,7 +48,7 @@ function toInstance({ name: member, address, since, state }: Invented, service: 
   };
 }
 
-export function inventMaps(members: readonly Invented[], now: number): MapSummary[] {
+export function generateMaps(members: readonly Synthetic[], now: number): MapSummary[] {
   const compared = Math.min(64, members.length - 1);
   return [
     { name: 'settings', keys: 3, bytes: 96, compared, same: compared, lastChangeAt: now - 240_000 },
@@ -56,7 +56,7 @@ export function inventMaps(members: readonly Invented[], now: number): MapSummar
   ].slice(0, members.length > 3 ? 2 : 1);
 }
 
-export function inventEntries(map: string, by: Invented, prefix: string, after: string, now: number): MapEntries {
+export function generateEntries(map: string, by: Synthetic, prefix: string, after: string, now: number): MapEntries {
   const texts: Readonly<Record<string, string>> =
     map === 'settings'
       ? { 'flags/new-search': 'true', 'limits/api': '100', 'routes/images': '{"to":"cache"}' }
@@ -76,14 +76,14 @@ export function inventEntries(map: string, by: Invented, prefix: string, after: 
   };
 }
 
-export function inventNetwork(members: readonly Invented[]): Network {
+export function generateNetwork(members: readonly Synthetic[]): Network {
   const zones = [...new Set(members.map(({ zone }) => zone))];
-  const middle = zones.map((zone) => members.find((member) => member.zone === zone) as Invented);
+  const middle = zones.map((zone) => members.find((member) => member.zone === zone) as Synthetic);
   const usual = middle.map((a) => middle.map((b) => (a === b ? 1.2 : Math.round(tripMs(a, b)))));
   // One pair is slower than it was.
   const isSlow = (from: number, to: number): boolean => zones.length === 7 && from + to === 5 && from * to === 4;
   const known = members.filter(({ id }) => members.length <= 4096 || id % 3 !== 2);
-  const list = (lengthOf: (member: Invented) => number): number[] =>
+  const list = (lengthOf: (member: Synthetic) => number): number[] =>
     known.map((one) => Math.round(100 * lengthOf(one)) / 100);
   return {
     zones: zones.map((zone) => DICTIONARIES.zones[zone] ?? ''),
@@ -107,7 +107,7 @@ export function inventNetwork(members: readonly Invented[]): Network {
   };
 }
 
-export function inventTraffic(members: readonly Invented[], now: number): Traffic {
+export function generateTraffic(members: readonly Synthetic[], now: number): Traffic {
   const prng = new Prng(Math.floor(now / 5000));
   const big = 1 + Math.log10(members.length);
   const series = (base: number): number[] => {
