@@ -87,7 +87,7 @@ export const BUGS = [
     name: 'listed-after-leave',
     what: 'the registry keeps the instances of a member that has left',
     file: 'src/registry/registry.ts',
-    from: '      // A member that has left may still finish its calls.\n      this.#directory.removeMember(name);\n',
+    from: '      this.#directory.removeMember(name);\n',
     to: '',
     trial: 'soak',
   },
