@@ -47,6 +47,7 @@ const ACTORS = "import { actors, memoryStore, postgresStore } from 'hearsay/acto
 const PRELUDES: Record<string, string> = {
   Registration: "const registration = await registry.register({ name: 'api', port: 8080 });",
   Shards: "const shards = cluster.shards('carts', { gain: () => ({}), answer: () => 'ok' });",
+  Singleton: "const singleton = cluster.singleton('ids', { gain: () => ({}), answer: () => 'ok' });",
   Actors: `${ACTORS} const carts = actors(cluster, 'carts', { init: () => ({}), methods: { add: (_, item = '') => item } });`,
   ActorContext: ACTORS,
   AlarmContext: ACTORS,
