@@ -155,7 +155,7 @@ test('tutorial step 6: bids survive a restart of all, and the last process sells
   expect(await (await bid(2, 'clock', 1000)).text()).toBe('the lot is sold');
 });
 
-test('tutorial step 7: a process is replaced under load without a failed request', STEP, async () => {
+test('tutorial step 7: a deploy fails no request, and the table of faults holds', STEP, async () => {
   const servers = await begin(7);
   await type(7);
   const client = await startClient();
@@ -168,9 +168,40 @@ test('tutorial step 7: a process is replaced under load without a failed request
   servers[0].child.kill('SIGTERM');
   expect(await servers[0].exit).toBe(0);
   await printed(servers[1], `auction-${ports[0]} has left`);
-  await startServer(0);
+  servers[0] = await startServer(0);
   isDeploying = false;
   await load;
   expect([[...statuses], errorsOf(client), events.hasEnded]).toEqual([[200], [], true]);
   await expect.poll(() => get(0, '/lots/lot-0'), POLL).toEqual({ bidder: 'eve', cents: 100, isSold: true });
+  await stopChild(client.child);
+  await checkFaults(servers);
 });
+
+/** The tutorial's table of faults, without its times. It continues step 7, which saves starting the processes again. */
+async function checkFaults(servers: Program[]): Promise<void> {
+  // Enough lots that each process owns some.
+  const lots = Array.from({ length: 24 }, (_, i) => `faults-${i}`);
+  const read = async (lot: string) => (await get(0, `/lots/${lot}`)).cents;
+  const untilAllAnswer = () => expect.poll(() => Promise.all(lots.map(read)), POLL).toEqual(lots.map(() => 100));
+  await Promise.all(lots.map((lot) => expect.poll(() => bid(0, lot, 100).then(() => read(lot)), POLL).toBe(100)));
+
+  servers[2].child.kill('SIGSTOP');
+  await printed(servers[0], `auction-${ports[2]} has failed`);
+  await untilAllAnswer();
+  servers[2].child.kill('SIGCONT');
+  for (const i of ports.keys()) await expect.poll(() => get(i, '/members'), POLL).toHaveLength(3);
+  await untilAllAnswer();
+
+  await database.crash();
+  expect((await bid(0, 'faults-new', 100)).status).toBe(500);
+  await startClient();
+  const events = await follow(2);
+  await type(3);
+  await expect.poll(() => events.text, POLL).toContain('We start at noon');
+  await type(4);
+  await database.start();
+  await untilAllAnswer();
+
+  await stopChild(servers[1].child);
+  await untilAllAnswer();
+}
