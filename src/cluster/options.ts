@@ -17,8 +17,8 @@ export type Tuning = Overrides<TuningValues>;
 export interface ClusterOptions<S extends Seeds = readonly string[]> {
   /**
    * Name of this node, unique in the cluster, 1 to 512 bytes of UTF-8. Default: the host name. The port is added to the
-   * default name when it is not 7946, so that the processes of one host have different names. The address is added too
-   * when a living member on another machine has the same name.
+   * default name when it is not 7946, so that the processes of one machine have different names. The address is added
+   * too when a living member on another machine has the same name.
    */
   readonly name?: string | undefined;
   /**

@@ -231,7 +231,7 @@ export class ClusterAdmin {
 
   /**
    * Makes a member hand over its shards and singletons, and accept no new ones until it restarts. Resolves with the
-   * number that will move, without waiting for the handover. Rejects as drain() does, and with ERR_ARGUMENT_INVALID if
+   * number that will move, without waiting for the handoffs. Rejects as drain() does, and with ERR_ARGUMENT_INVALID if
    * the member is the last host of a set of shards or of a singleton.
    */
   async drainShards(member: Member | string): Promise<number> {
