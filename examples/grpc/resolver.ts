@@ -23,16 +23,22 @@ export function registerResolver(registry: Registry): void {
       return target.path;
     }
 
-    /** The channel expects a result after each call, and not during it. */
+    /**
+     * Starts the watch, which reports every change. The channel expects the first result after this call, and not
+     * during it. It calls again whenever it connects to a new instance, so answering every call would loop forever.
+     */
     updateResolution(): void {
+      // Without instances, the channel's calls wait for a new result, which makes them fail.
+      if (this.#watching && registry.instances(this.#service).length > 0) return;
       this.destroy();
       this.#watching = new AbortController();
       const { signal } = this.#watching;
-      queueMicrotask(() => this.#watch(signal).catch((error: Error) => this.#fail(error.message)));
+      queueMicrotask(() => this.#watch(signal).catch((error: Error) => signal.aborted || this.#fail(error.message)));
     }
 
     destroy(): void {
       this.#watching?.abort();
+      this.#watching = undefined;
     }
 
     async #watch(signal: AbortSignal): Promise<void> {
@@ -50,6 +56,7 @@ export function registerResolver(registry: Registry): void {
     }
 
     #fail(details: string): void {
+      this.destroy(); // the channel's next call starts a new watch
       const error = experimental.statusOrFromError<experimental.Endpoint[]>({ code: status.UNAVAILABLE, details });
       this.#listener(error, {}, experimental.statusOrFromValue(ROUND_ROBIN), '');
     }
