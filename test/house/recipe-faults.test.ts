@@ -1,67 +1,15 @@
 // What docs/recipes.md says about each recipe under a deploy, kill -9, a pause and a dead machine, in the simulator.
-// `make interop ARGS=adapters` has the HTTP, gRPC and Socket.IO sockets, which the simulator lacks.
+// `make interop ARGS=adapters` has the HTTP, gRPC and Socket.IO sockets, which the simulator lacks, and OpenTelemetry.
 import { memoryStore } from 'hearsay/actors';
-import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { describe, expect, test, vi } from 'vitest';
+import { readText } from '../helpers/files.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { recipeLoader } from './recipe-loader.ts';
+import { FAULTS, PAUSE_MS, play } from './recipe-play.ts';
 
 const load = recipeLoader();
-const FAULTS = ['a deploy', 'kill -9', 'a pause', 'a dead machine'];
 const SEEDS = sweep([1], [1, 2, 3]);
-const PAUSE_MS = 8000;
-const STEP_MS = 100;
-
-/**
- * Three processes run `open()`. Then the fault hits `victim()`, or a deploy replaces all three. From shortly before the
- * fault until well after it, `step(running, ms)` gets what `open()` returned for each process that runs, by name,
- * and the time since the fault.
- */
-async function play(fault: string, options: object, open, step, victim = () => 'n0') {
-  const sim = new Simulation({ history: 0, ...options });
-  const running = new Map();
-  const start = async (name: string) => running.set(name, await open(sim.cluster(name), sim));
-  const names = sim.addNodes(3).map(({ name }) => name);
-  sim.joinAll();
-  for (const name of names) await start(name);
-  await sim.runAsync(5000);
-  const faultMs = sim.nowMs + 1000;
-  const runUntil = async (isDone: () => boolean) => {
-    while (!isDone()) {
-      step(running, Math.round(sim.nowMs - faultMs));
-      await sim.runAsync(STEP_MS);
-    }
-  };
-  const runFor = (ms: number, endMs = sim.nowMs + ms) => runUntil(() => sim.nowMs >= endMs);
-  const during = async (promise: Promise<unknown>) => {
-    let isDone = false;
-    await Promise.all([promise.finally(() => (isDone = true)), runUntil(() => isDone)]);
-  };
-  await runFor(1000);
-  const failed = victim();
-  const opened = running.get(failed);
-  if (fault === 'a deploy') {
-    for (const name of names) {
-      sim.addNode(`new-${name}`);
-      await during(sim.cluster(`new-${name}`).join([name]));
-      await during(start(`new-${name}`));
-      const close = [() => running.get(name)?.close?.(), () => running.delete(name)];
-      await during(sim.cluster(name).shutdown({ close }));
-    }
-  } else if (fault === 'a pause') {
-    running.delete(failed);
-    sim.pause(failed, PAUSE_MS);
-    await runFor(PAUSE_MS);
-    running.set(failed, opened);
-  } else {
-    running.delete(failed);
-    sim.crash(failed, { closeSockets: fault === 'kill -9' });
-  }
-  await runFor(6000);
-  await sim.runAsync(2000);
-  return running;
-}
 
 const last = (times: number[]): number => Math.max(-Infinity, ...times);
 const oldest = (running: Map<string, unknown>) => [...running.values()][0];
@@ -230,5 +178,39 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(new Set(runs.map(({ host }) => host)).size).toBeGreaterThan(1);
     expect(runs.slice(1).map(({ missed }, i) => periods[i + 1] - missed - 1)).toEqual(periods.slice(0, -1));
     expect(latestMs).toBeLessThan(/pause|machine/.test(fault) ? 2500 : 500);
+  });
+
+  test.each(SEEDS)('a hot reload replaces its member, which joins the processes that run (seed %i)', async (seed) => {
+    // The module as a function, so that it gets a simulated `Cluster` and a `globalThis` of its own.
+    const [, source] = readText('docs/recipes.md').match(/\/\/ member\.ts\nimport .*?\n(.*?)```/s);
+    const body = source.replace(/ as \{.*?\}/, '').replace('export ', '');
+    const evaluate = new Function('Cluster', 'globalThis', `return (async () => {${body} return cluster; })()`);
+    const kept = {};
+    const members = [];
+    let [sim, reloading] = [];
+    const running = await play(
+      fault,
+      { seed },
+      (_, simulation) => (sim = simulation),
+      (running, ms) => {
+        if (ms !== -1000 && ms !== 0) return;
+        const start = async () => {
+          const cluster = sim.cluster((members.length === 0 ? sim.addNode('dev') : sim.restart('dev')).name);
+          await cluster.join([[...running.keys()].at(-1)]);
+          return cluster;
+        };
+        reloading = evaluate({ start }, kept).then((cluster) => members.push(cluster));
+      },
+    );
+    await reloading;
+    expect(members.map(({ isStopped }) => isStopped)).toEqual([true, false]);
+    const names = [...running.keys(), 'dev'].sort();
+    for (const name of names) {
+      const alive = sim
+        .cluster(name)
+        .members()
+        .filter(({ status }) => status === 'alive');
+      expect(alive.map((member) => member.name).sort()).toEqual(names);
+    }
   });
 });

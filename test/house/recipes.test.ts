@@ -83,6 +83,22 @@ test('cron runs once per period through a pause, and learns how many runs a rest
   for (const [i, run] of runs.slice(1).entries()) expect(run.period - run.missed - 1).toBe(runs[i]?.period);
 });
 
+test('cron runs a job again when its process is paused after confirmed()', async () => {
+  const { cron } = await load('cron.ts');
+  const { sim, clusters } = simulate();
+  const store = memoryStore();
+  const runs: { name: string; due: number }[] = [];
+  const start = ({ name }) =>
+    cron(sim.cluster(name), store, 'report', 10_000, async (missed: number) => {
+      runs.push({ name, due: Math.floor(sim.node(name).wallMs(sim.nowMs) / 10_000) - missed });
+      if (runs.length === 1) sim.pause(name, 8000);
+    });
+  await Promise.all(clusters.map(start));
+  await sim.untilAsync(() => runs.length === 2, 30_000);
+  expect(runs[1].name).not.toBe(runs[0].name);
+  expect(runs[1].due).toBe(runs[0].due);
+});
+
 test('a hot reload stops the earlier member', async () => {
   const first = await load('member.ts');
   const second = await load('member.ts');

@@ -1,9 +1,11 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { join } from 'node:path';
 import type { Cluster } from 'hearsay';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { FAULTS, play } from '../../house/recipe-play.ts';
 import { freePort } from '../children.ts';
-import { MAJORS, POLL, type Project } from './project.ts';
+import { MAJORS, POLL, type Project, type Untyped } from './project.ts';
 
 /** The programs of docs/recipes.md, which the project has compiled under `strict`. */
 export function describeRecipes(project: Project): void {
@@ -69,6 +71,42 @@ export function describeRecipes(project: Project): void {
       },
     );
 
+    it.each(CHATS)('the clients of %s chat on while a server is paused or killed', async (file) => {
+      const ports = [await freePort(), await freePort(), await freePort()];
+      const servers = ports.map((PORT, i) => start(i, [file], { PORT }));
+      await until(servers, 'serves the lobby');
+      const { io } = project.require('socket.io-client');
+      const clients = ports.map((port) => io(`http://127.0.0.1:${port}`, { forceNew: true, reconnection: false }));
+      onTestFinished(() => {
+        for (const client of clients) client.close();
+      });
+      /** Waits until each of the first `count` clients has heard all of them say `word`. */
+      const chat = (word: string, count: number) => {
+        const talkers = clients.slice(0, count);
+        const heard = talkers.map((client) => {
+          const senders = new Set<number>();
+          client.on('said', ([said, from]: [string, number]) => said === word && senders.add(from));
+          return senders;
+        });
+        const sizes = (): number[] => {
+          for (const [i, client] of talkers.entries()) client.emit('say', [word, i]);
+          return heard.map(({ size }) => size);
+        };
+        return expect.poll(sizes, POLL).toEqual(talkers.map(() => count));
+      };
+      const [name] = servers[2].output.split(' ');
+      await chat('before', 3);
+      servers[2].child.kill('SIGSTOP');
+      await expect.poll(() => seed.member(name)?.status, POLL).toBe('dead');
+      await chat('paused', 2);
+      servers[2].child.kill('SIGCONT');
+      // The clients do not reconnect, so the third has kept its connection.
+      await chat('resumed', 3);
+      servers[2].child.kill('SIGKILL');
+      await expect.poll(() => clients[2].connected, POLL).toBe(false);
+      await chat('killed', 2);
+    });
+
     it('on Node 20, 22 and 24: gRPC calls are spread over the instances, and follow the registry', async () => {
       const grpc = project.require('@grpc/grpc-js');
       const method = { path: '/Greeter/Greet', requestDeserialize: String, responseSerialize: Buffer.from };
@@ -118,6 +156,110 @@ export function describeRecipes(project: Project): void {
       } finally {
         for (const { server } of offered) server.forceShutdown();
       }
+    });
+
+    it('gRPC calls avoid an instance that is paused, killed or shut down, and an open call is not retried', async () => {
+      const { status } = project.require('@grpc/grpc-js');
+      const [caller, a, b, c] = [0, 1, 2, 3].map(() => project.remote(process.execPath, { SEED: seed.self.address }));
+      const serve = async (state: Untyped, name: string) => {
+        await state.join(`greeter-${name}`);
+        const { Server, ServerCredentials } = await state.load('@grpc/grpc-js');
+        const server = new Server();
+        const greet = ({ request }: Untyped, done: Untyped) =>
+          request === 'hold' ? console.log('holding') : done(null, name);
+        const method = { path: '/Greeter/Greet', requestDeserialize: String, responseSerialize: Buffer.from };
+        server.addService({ greet: method }, { greet });
+        const port = await new Promise((resolve) =>
+          server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_: unknown, bound: number) =>
+            resolve(bound),
+          ),
+        );
+        await state.cluster.registry().register({ name: 'faulty', port });
+        const close = () => new Promise((resolve) => server.tryShutdown(resolve));
+        process.once('SIGTERM', () => state.cluster.shutdown({ close }).then(() => process.exit(0)));
+      };
+      const connectCaller = async (state: Untyped) => {
+        await state.join('faulty-caller');
+        const { Client, credentials } = await state.load('@grpc/grpc-js');
+        (await state.load('./resolver.js')).registerResolver(state.cluster.registry());
+        const client = new Client('hearsay:faulty', credentials.createInsecure());
+        state.greet = (text: string, ms: number) =>
+          new Promise((resolve) =>
+            client.makeUnaryRequest(
+              '/Greeter/Greet',
+              Buffer.from,
+              String,
+              text,
+              { deadline: Date.now() + ms },
+              (error: Untyped, reply: string) => resolve(error ? `(${error.code})` : reply),
+            ),
+          );
+      };
+      const answerers = async () =>
+        (await caller.call((state) => Promise.all([1, 2, 3, 4].map(() => state.greet('Ada', 500))))).sort().join('');
+      await Promise.all([caller.call(connectCaller), a.call(serve, 'a')]);
+      await expect.poll(answerers, POLL).toBe('aaaa');
+      const held = caller.call((state) => state.greet('hold', 600_000));
+      await until([a], 'holding');
+      await b.call(serve, 'b');
+      await expect.poll(answerers, POLL).toBe('aabb');
+
+      a.child.kill('SIGSTOP');
+      await expect.poll(answerers, POLL).toBe('bbbb');
+      expect(await Promise.race([held, 'open'])).toBe('open');
+      a.child.kill('SIGCONT');
+      await expect.poll(answerers, POLL).toBe('aabb');
+
+      a.child.kill('SIGKILL');
+      expect(await held).toBe(`(${status.UNAVAILABLE})`);
+      await expect.poll(answerers, POLL).toBe('bbbb');
+
+      await c.call(serve, 'c');
+      await expect.poll(answerers, POLL).toBe('bbcc');
+      b.child.kill('SIGTERM');
+      await expect.poll(answerers, POLL).toBe('cccc');
+      expect(b.output).toBe('');
+    });
+
+    it.each(FAULTS)('otel.ts ends the span of every call under %s, in the simulator', async (fault) => {
+      const { context, propagation, SpanKind, SpanStatusCode, trace } = project.require('@opentelemetry/api');
+      const sdk = project.require('@opentelemetry/sdk-trace-node');
+      const exporter = new sdk.InMemorySpanExporter();
+      const provider = new sdk.NodeTracerProvider({ spanProcessors: [new sdk.SimpleSpanProcessor(exporter)] });
+      provider.register();
+      onTestFinished(() => {
+        for (const api of [context, propagation, trace]) api.disable();
+      });
+      const { traceCalls } = await import(join(project.path, 'otel.js'));
+      const calls: Promise<boolean>[] = [];
+      await play(
+        fault,
+        { seed: 1 },
+        (cluster: Cluster) => {
+          traceCalls(cluster);
+          return cluster.shards('stock', { count: 16, gain: () => ({}), answer: () => 'ok', lose: () => '' });
+        },
+        (running: Map<string, Untyped>) => {
+          const [, stock] = [...running].at(1) as Untyped;
+          const call = stock.ask(`k${calls.length}`, '', { timeoutMs: 500 });
+          calls.push(
+            call.then(
+              () => true,
+              () => false,
+            ),
+          );
+        },
+      );
+      const answered = (await Promise.all(calls)).filter(Boolean).length;
+      await provider.forceFlush();
+      const spansOf = (kind: number) => exporter.getFinishedSpans().filter((span: Untyped) => span.kind === kind);
+      const continued = new Set(spansOf(SpanKind.SERVER).map((span: Untyped) => span.parentSpanContext?.spanId));
+      const succeeded = spansOf(SpanKind.CLIENT).filter((span: Untyped) => span.status.code !== SpanStatusCode.ERROR);
+      expect(spansOf(SpanKind.CLIENT)).toHaveLength(calls.length);
+      expect(succeeded).toHaveLength(answered);
+      expect(succeeded.filter((span: Untyped) => !continued.has(span.spanContext().spanId))).toHaveLength(0);
+      if (fault === 'a deploy') expect(answered).toBe(calls.length);
+      if (/pause|machine/.test(fault)) expect(answered).toBeLessThan(calls.length);
     });
 
     it('on Node 20, 22 and 24: cache.ts drops a key that another process invalidates', async () => {
