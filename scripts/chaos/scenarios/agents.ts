@@ -14,6 +14,11 @@ const NAMES = ['a', 'b', 'c'] as const;
 const FAULTS = ['kill one', 'kill all', 'full disk', 'clock ahead', 'clock behind', 'partition'] as const;
 const WRITES_PER_PHASE = 12;
 const START_MS = 30_000;
+/**
+ * Version 1 of the key that is written to a full disk. A save that was running while the disk filled frees the pages of
+ * the file that it replaces, so the value is larger than all files of an agent.
+ */
+const LARGE_VALUE = '1'.padEnd(64 * 1024);
 
 /** The writes of one key, all through one agent. A deletion is the last. */
 interface Key {
@@ -71,7 +76,9 @@ class Agents {
     await this.#shell(name, `! cat /dev/zero > '${filler}'`);
     const key: Key = { agent: name, written: 1, acknowledged: 1 };
     this.#keys.set('while-full', key);
-    assert.match((await this.#agent(name).request('PUT', '/v1/kv/while-full', '1')).warning ?? '', /not on disk/);
+    const { status, warning = '' } = await this.#agent(name).request('PUT', '/v1/kv/while-full', LARGE_VALUE);
+    assert.equal(status, 200);
+    assert.match(warning, /not on disk/);
     assert.match(await health(), /ENOSPC|space/);
     await this.#write();
     await this.#shell(name, `rm '${filler}'`);
