@@ -23,7 +23,6 @@ import { SHARDS } from './scenarios/shards.ts';
 
 interface Options {
   readonly only?: readonly Scenario[];
-  readonly except?: readonly Scenario[];
   readonly random?: number;
   readonly seed: number;
   readonly jobs: number;
@@ -88,7 +87,7 @@ async function play(scenario: Scenario, project: string, seed: number, interrupt
 }
 
 async function main(options: Options): Promise<number> {
-  const { only, except = [], random, seed, jobs } = options;
+  const { only, random, seed, jobs } = options;
   const obstacle = whyNoNamespaces();
   if (obstacle) {
     console.error(`make chaos cannot run here: ${obstacle}.`);
@@ -96,7 +95,7 @@ async function main(options: Options): Promise<number> {
   }
   const isDefault = only === undefined && random === undefined;
   const drawn = Array.from({ length: isDefault ? RANDOM_DEFAULT : (random ?? 0) }, (_, i) => randomScenario(seed + i));
-  const scenarios = [...drawn, ...(isDefault ? FIXED : (only ?? []))].filter((one) => !except.includes(one));
+  const scenarios = [...drawn, ...(isDefault ? FIXED : (only ?? []))];
   const interrupt = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => interrupt.abort(new Error('interrupted')));
   const scratch = mkdtempSync(join(tmpdir(), 'hearsay-chaos-'));
@@ -121,7 +120,6 @@ async function main(options: Options): Promise<number> {
 const command = new Command('make chaos')
   .description(`Without --only and --random: all fixed scenarios and ${RANDOM_DEFAULT} random schedules.`)
   .option('--only <names>', 'these fixed scenarios, separated by commas', scenariosNamed)
-  .option('--except <names>', 'not these fixed scenarios', scenariosNamed)
   .option('--random <count>', 'this many random schedules', integer(1, 10_000))
   .option('--seed <number>', 'the seed of the workloads, and of the first random schedule', integer(0, 2 ** 31), 1)
   .option('--jobs <count>', 'scenarios at a time', integer(1, 64), 5)

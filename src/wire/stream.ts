@@ -139,7 +139,7 @@ export interface StreamError {
 
 export type StreamResult = StreamMessage | StreamError;
 
-interface Envelope {
+interface EncryptedFrame {
   readonly pieces: Pieces;
   readonly keys: readonly Uint8Array[];
   readonly aad: Uint8Array;
@@ -167,7 +167,7 @@ export class StreamReader {
   #at = 0;
   #scan: BodyScan | undefined;
   /** The encrypted frame that is arriving. */
-  #envelope: Envelope | undefined;
+  #frame: EncryptedFrame | undefined;
   #mayDefer = false;
   #deferred: OpenJob | undefined;
   #result: StreamResult | undefined;
@@ -213,7 +213,7 @@ export class StreamReader {
     // address space.
     const { length } = this.#bytes;
     const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
-    return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
+    return held + (this.#frame?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
   }
 
   /** True while a job from pushOrDefer() is running. */
@@ -223,11 +223,11 @@ export class StreamReader {
 
   #push(chunk: Uint8Array): 'more' | StreamResult | OpenJob {
     if (this.#result) return this.#result;
-    if (!this.#envelope) this.#append(chunk);
-    const result = this.#envelope ? this.#collect(this.#envelope, chunk) : this.#read();
+    if (!this.#frame) this.#append(chunk);
+    const result = this.#frame ? this.#collect(this.#frame, chunk) : this.#read();
     if (result === 'more') return result;
     this.#bytes = NONE;
-    this.#envelope = undefined;
+    this.#frame = undefined;
     if (result.kind === 'open') this.#deferred = result;
     else this.#result = result;
     return result;
@@ -319,13 +319,13 @@ export class StreamReader {
     }
     const { keyring, label } = this.#streamEnvelope.options;
     const aad = concatBytes([this.#bytes.subarray(this.#at, bodyAt), label]);
-    this.#envelope = { pieces: new Pieces(length), keys: keyring?.keys ?? [], aad };
+    this.#frame = { pieces: new Pieces(length), keys: keyring?.keys ?? [], aad };
     const rest = this.#bytes.subarray(bodyAt, this.#end);
     this.#bytes = NONE;
-    return this.#collect(this.#envelope, rest);
+    return this.#collect(this.#frame, rest);
   }
 
-  #collect({ pieces, keys, aad }: Envelope, chunk: Uint8Array): 'more' | StreamResult | OpenJob {
+  #collect({ pieces, keys, aad }: EncryptedFrame, chunk: Uint8Array): 'more' | StreamResult | OpenJob {
     pieces.add(chunk);
     if (!pieces.isComplete) return 'more';
     const { parts, length } = pieces;

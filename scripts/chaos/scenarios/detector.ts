@@ -7,17 +7,18 @@ import type { Scope } from '../member.ts';
 import { eventsOf, form, type Scenario, within } from '../scenario.ts';
 
 /**
- * Members by host. Each host runs its members in one process, so that two cores carry 60. A cut saturates both cores,
- * and the kernel shares them by process, so a host with more members than the others would be the one that is paused.
+ * Members by host. Each host runs its members in one process, and the majority has a single host. Spread over several
+ * processes, its code would never get hot enough to be optimized, and a cut would need more CPU time than two cores
+ * have. The processes would then pause each other for so long that their members are rightly declared dead.
  */
-const RACKS = { a: 10, b: 10, c: 10, d: 10, one: 1, five: 5, x: 7, y: 7 } as const;
+const RACKS = { a: 40, one: 1, five: 5, fourteen: 14 } as const;
 const MEMBERS = 60;
 /** The hosts that are cut off, and for how long each time, ms. Each set contains those before it. */
 const CUTS = [
   [['one'], [3000]],
   [['one', 'five'], [9000]],
   [
-    ['one', 'five', 'x', 'y'],
+    ['one', 'five', 'fourteen'],
     [1000, 1000, 4000],
   ],
 ] as const;
@@ -29,8 +30,6 @@ type RackScope = Scope & { rack?: { readonly clusters: Cluster[]; readonly losse
 async function startRack(scope: RackScope, size: number): Promise<void> {
   const { cluster: first, hearsay } = scope;
   const { name, host, port, address } = first.self;
-  // At a cut all processes would optimise the same code at once, and pause each other on two cores.
-  process.getBuiltinModule('node:v8').setFlagsFromString('--no-opt');
   scope.rack = { clusters: [first], losses: [] };
   for (let i = 1; i < size; i++) {
     const cluster = await hearsay.Cluster.start({
