@@ -28,6 +28,11 @@ interface Owner {
   /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
   member: RegistryMember | undefined;
   /**
+   * The member's zone, or '' if it has none. It is undefined until a zone is lost, and is then kept, because zones flap
+   * when the cluster is overloaded, and decoding the tags of all members each time would add to that load.
+   */
+  zone: string | undefined;
+  /**
    * The member's entries. Each change replaces this array instead of mutating it, because V8 keeps spare capacity for
    * 16 more elements in an array that has grown.
    */
@@ -66,15 +71,15 @@ export class Directory {
   readonly #services = new Map<string, Service>();
   readonly #owners = new Map<string, Owner>();
   readonly #changed: (name: string) => void;
-  readonly #zoneOf: ZoneReader;
-  readonly #lostZones = new Set<string | undefined>();
+  readonly #readZone: ZoneReader;
+  readonly #lostZones = new Set<string>();
   /** Service names, indexed by their lower-case form. Built lazily, and discarded when the names change. */
   #spellings: Map<string, string[]> | undefined;
   /** Number of records that were unreadable, or beyond the limit for one member. */
   refused = 0;
 
-  constructor(changed: (name: string) => void, zoneOf: ZoneReader = () => undefined) {
-    this.#zoneOf = zoneOf;
+  constructor(changed: (name: string) => void, readZone: ZoneReader = () => undefined) {
+    this.#readZone = readZone;
     this.#changed = changed;
   }
 
@@ -102,6 +107,7 @@ export class Directory {
   setMember(member: RegistryMember): void {
     const owner = this.#owner(member.name);
     owner.member = member;
+    owner.zone = undefined;
     this.#touchOwner(owner);
   }
 
@@ -132,8 +138,7 @@ export class Directory {
   setZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);
     else this.#lostZones.delete(zone);
-    for (const owner of this.#owners.values())
-      if (owner.member && this.#zoneOf(owner.member.meta) === zone) this.#touchOwner(owner);
+    for (const owner of this.#owners.values()) if (this.#zoneOf(owner) === zone) this.#touchOwner(owner);
   }
 
   /** Names of the services that a member has registered. */
@@ -192,7 +197,7 @@ export class Directory {
       const { member } = owner;
       if (entry.instance) removed.push(entry.instance);
       const isListed = record && member && !isOfOtherBoot(record, member);
-      entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#isStale(member)) : undefined;
+      entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#isStale(owner)) : undefined;
       if (entry.instance) added.push(entry.instance);
     }
     changed.clear();
@@ -200,14 +205,21 @@ export class Directory {
     return instances;
   }
 
-  #isStale({ status, meta }: RegistryMember): boolean {
-    return status === STATUS.dead || (this.#lostZones.size > 0 && this.#lostZones.has(this.#zoneOf(meta)));
+  #isStale(owner: Owner): boolean {
+    if (owner.member?.status === STATUS.dead) return true;
+    return this.#lostZones.size > 0 && this.#lostZones.has(this.#zoneOf(owner));
+  }
+
+  #zoneOf(owner: Owner): string {
+    if (owner.member === undefined) return '';
+    owner.zone ??= this.#readZone(owner.member.meta) ?? '';
+    return owner.zone;
   }
 
   #owner(name: string): Owner {
     let owner = this.#owners.get(name);
     if (owner === undefined) {
-      owner = { name, member: undefined, entries: NO_ENTRIES };
+      owner = { name, member: undefined, zone: undefined, entries: NO_ENTRIES };
       this.#owners.set(name, owner);
     }
     return owner;

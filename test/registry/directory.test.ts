@@ -29,6 +29,27 @@ describe('the directory', () => {
     expect(directory.list('web', undefined).map(({ id }) => id)).toEqual(['old/web:1']);
   });
 
+  it("a zone that flaps marks its instances stale each time, but each member's tags are decoded once", () => {
+    let decoded = 0;
+    const zoneOf = ([letter]: Uint8Array) => {
+      decoded++;
+      return letter === undefined ? undefined : String.fromCharCode(letter);
+    };
+    const directory = new Directory(() => {}, zoneOf);
+    const stale = () => directory.all('web').flatMap(({ member, isStale }) => (isStale ? member : []));
+    for (const [i, zone] of ['a', 'b', ''].entries()) {
+      directory.setMember({ ...member(`m${i}`, i), meta: bytesOf(zone) });
+      directory.write(`m${i}`, 'web:1', record(1));
+    }
+    for (const isLost of [true, false, true]) {
+      directory.setZone('a', isLost);
+      expect(stale()).toEqual(isLost ? ['m0'] : []);
+    }
+    expect(decoded).toBe(3);
+    directory.setMember({ ...member('m0', 0), meta: bytesOf('b') });
+    expect(stale()).toEqual([]);
+  });
+
   it('a list that has followed changes equals one that is made from their result', () => {
     const prng = new Prng(1);
     const followed = new Directory(() => {});
