@@ -37,8 +37,10 @@ it('keys are rotated while a receiver blocks, and its calls and messages go on',
   const b = await Program.start('b', a, KEYS);
   await b.run((cluster) => cluster.answer(({ data }) => data));
   await echo(a, 'b', 'before');
-  // On a busy machine, the first attempt to join may have timed out with a warning.
-  await b.run((_, state) => state.warnings.splice(0));
+  // On a busy machine, the first attempt to join may have timed out with this warning.
+  await b.run((_, state) => {
+    state.warnings = state.warnings.filter((code) => code !== 'HEARSAY_NO_SEED');
+  });
   const unblock = await b.block();
   const during = echo(a, 'b', 'during');
   expect(await a.keys.rotate(new Uint8Array(32).fill(2))).toMatchObject({ isComplete: true });
