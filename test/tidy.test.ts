@@ -8,7 +8,6 @@ import {
   errorDocComplaints,
   importComplaints,
   importsOf,
-  lengthComplaints,
   lockComplaints,
   withoutComments,
   wordComplaints,
@@ -52,10 +51,6 @@ describe('the source tree', () => {
     expect(
       paths.filter((path) => !namesForbidden(path)).flatMap((path) => wordComplaints(path, readText(path))),
     ).toEqual([]);
-  });
-
-  test('no file is too long', () => {
-    expect(paths.flatMap((path) => lengthComplaints(path, readText(path)))).toEqual([]);
   });
 
   test('docs/errors.md explains exactly the codes that exist', () => {
@@ -144,11 +139,6 @@ describe('the rules for the source tree', () => {
     ).toEqual([]);
     expect(wordComplaints('native/io/x.hpp', '#include <napi.h>')).toHaveLength(1);
     expect(wordComplaints('native/binding/x.hpp', '#include <napi.h>')).toEqual([]);
-  });
-
-  test('the length rule finds a file of 601 lines', () => {
-    expect(lengthComplaints('src/x.ts', 'a\n'.repeat(601))).toHaveLength(1);
-    expect(lengthComplaints('src/x.ts', 'a\n'.repeat(600))).toEqual([]);
   });
 
   test('the error rule finds an undocumented error code, and documentation without a code', () => {

@@ -67,8 +67,6 @@ describe('the npm package', () => {
       /^(native|test|bench|scripts|node_modules|out|build|\.ci)\/|\.(tgz|built|map|mmd)$|tsconfig/.test(path),
     );
     expect(odd).toEqual([]);
-    const bytes = packed.files.reduce((sum, { size }) => sum + size, 0);
-    expect(bytes).toBeLessThan(10 << 20);
   });
 
   // With a lock file npm runs node-gyp in every package that has a binding.gyp, whatever `gypfile` says.

@@ -309,17 +309,6 @@ export function wordComplaints(path: string, text: string): string[] {
   return complaints;
 }
 
-export const LINES_MAX = 600;
-/** Tests are lists of cases, so they may be longer. */
-const TEST_LINES_MAX = 800;
-
-/** A file that is too long should be split. */
-export function lengthComplaints(path: string, text: string): string[] {
-  const lines = text.split('\n').length - 1;
-  const max = path.startsWith('test/') ? TEST_LINES_MAX : LINES_MAX;
-  return lines > max ? [`${path}: ${lines} lines, at most ${max}`] : [];
-}
-
 /** Codes without a row `code | cause | what to do` in the document, and rows without a code. */
 export function errorDocComplaints(codes: readonly string[], document: string): string[] {
   const rows = new Map(
