@@ -25,7 +25,7 @@ export interface ClusterOptions<S extends Seeds = readonly string[]> {
    * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one.
    *
    * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine need that. If
-   * another process has the default port, the next free one is used.
+   * another process has the default port, the next free one up to 8201 is used, and after that any free port.
    *
    * When all seeds are on 127.0.0.1 and none of them knows members on other machines, the cluster is probably local to
    * this machine. The default is then "127.0.0.1:7946".

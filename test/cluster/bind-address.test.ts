@@ -1,5 +1,7 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/runtime/advertise.ts';
 import { knowsOtherMachines } from '../../src/cluster/runtime/local-seeds.ts';
@@ -7,7 +9,7 @@ import { findSeeds } from '../../src/cluster/runtime/seeds.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
-import { freeAddress } from '../helpers/servers.ts';
+import { freeAddress, holdDefaultPorts } from '../helpers/servers.ts';
 
 const NOT_SELF = (): boolean => false;
 
@@ -22,9 +24,21 @@ describe('a node without `bind`', () => {
   });
 
   it('a node without `bind` tries the next ports one after the other, and in the end any port', () => {
-    const ports = [...Array.from({ length: 16 }, (_, i) => 7946 + i), 0];
+    const ports = [...Array.from({ length: 256 }, (_, i) => 7946 + i), 0];
     expect(bindCandidates(undefined, true)).toEqual(ports.map((port) => ({ host: '127.0.0.1', port })));
     expect(bindCandidates(undefined, false)).toEqual(ports.map((port) => ({ host: '0.0.0.0', port })));
+  });
+
+  it('the 17th node of a machine takes port 7962', async () => {
+    await holdDefaultPorts();
+    for (let port = 7946; port < 7962; port++) {
+      const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+      onTestFinished(() => void server.close());
+      await once(server, 'listening');
+    }
+    const seed = await startNode('seed');
+    const { self } = await startNode('17th', { bind: undefined, seeds: [seed.self.address] });
+    expect(self.address).toBe('127.0.0.1:7962');
   });
 
   it('a node without `bind` asks its neighbour whether the cluster has other machines, and stays unknown to it', async () => {

@@ -126,6 +126,12 @@ it("the hook of Yarn Plug'n'Play also runs in the engine's thread", async () => 
   expect(await run(['-e', COMMONJS], { NODE_OPTIONS: `--require ${file}` })).toBe('loaded loaded 1 js');
 });
 
+it("a cluster ignores what others post from the engine's thread, as node --watch does", async () => {
+  const file = join(scratch, 'posts.pnp.cjs');
+  writeFileSync(file, "require('node:worker_threads').parentPort?.postMessage({ 'watch:require': ['a.js'] });");
+  expect(await run(['-e', COMMONJS], { NODE_OPTIONS: `--require ${file}` })).toBe('1 js');
+});
+
 it('a start that a hot reload repeats causes a warning, unless the earlier member has left', () => {
   const codes: unknown[] = [];
   const logger = { ...silentLogger, warn: ({ code }: { code?: string }) => codes.push(code) };

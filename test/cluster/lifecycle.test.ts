@@ -1,6 +1,5 @@
 // @module-tag slow
 import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
 import { Cluster } from 'hearsay';
 import { describe, expect, it, vi } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
@@ -79,11 +78,9 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
 });
 
 it('a cluster whose thread dies reports it, ends its iterators and rejects open calls', async () => {
-  const posted = vi.spyOn(Worker.prototype, 'postMessage');
+  const started = once(process, 'worker');
   const a = await startNode('a');
-  await a.stats();
-  const worker = posted.mock.contexts.at(-1) as unknown as Worker;
-  posted.mockRestore();
+  const [worker] = await started;
   const iterated = (async () => {
     for await (const _ of a.events());
   })();

@@ -6,7 +6,7 @@ import { invalidValue } from './describe.ts';
 /** Default port of memberlist (protocol §2). */
 export const DEFAULT_PORT = 7946;
 /** The ports that the nodes of one machine use when they have no `bind`. */
-export const LOCAL_PORTS: readonly number[] = Array.from({ length: 16 }, (_, i) => DEFAULT_PORT + i);
+export const LOCAL_PORTS: readonly number[] = Array.from({ length: 256 }, (_, i) => DEFAULT_PORT + i);
 
 /**
  * Stands for the host when `bind` names only a port. It means all IPv4 addresses, and IPv6 too if the node needs it.

@@ -5,6 +5,9 @@ import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
 import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
 
+/** A node takes the lowest free port, so the first few are enough to find the others on its machine. */
+const NEIGHBOUR_PORTS = LOCAL_PORTS.slice(0, 16);
+
 /**
  * Finds the addresses of seeds. A host name gives all its A and AAAA records, because an orchestrator's headless
  * service has one record for each member.
@@ -29,7 +32,7 @@ export async function findSeeds(
       const address = { ip, port: port || DEFAULT_PORT };
       wanted.set(formatAddress(address), address);
       if (port !== 0) continue;
-      for (const near of isOwnIp(ip) ? [ownPort, ...LOCAL_PORTS] : [ownPort])
+      for (const near of isOwnIp(ip) ? [ownPort, ...NEIGHBOUR_PORTS] : [ownPort])
         neighbours.set(formatAddress({ ip, port: near }), { ip, port: near });
     }
   }

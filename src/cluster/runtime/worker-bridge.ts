@@ -1,4 +1,4 @@
-import { Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import type { LinkCommand } from '../../calls/link-port.ts';
 import type { HandedLinks } from '../../driver/links/handed-links.ts';
 import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
@@ -39,6 +39,8 @@ const TERMINATE_MS = 1000;
 export interface WorkerInput {
   /** Tells the worker file to run an engine. The pool's threads start from the same file (scripts/worker.mjs). */
   readonly hearsay: 'engine';
+  /** Carries all our messages. Others post to `parentPort` too: `node --watch`, loaders and layers. */
+  readonly port: MessagePort;
   readonly settings: RuntimeSettings;
   readonly requireJoin: boolean;
   /** Shared memory for a StallWatch. */
@@ -54,6 +56,7 @@ export class WorkerBridge implements Bridge {
   readonly hello: RuntimeHello;
   arenas: SharedArenas;
   readonly #worker: Worker;
+  readonly #port: MessagePort;
   readonly #reader: SharedTableReader;
   readonly #sink: RuntimeSink;
   readonly #links: HandedLinks;
@@ -62,7 +65,7 @@ export class WorkerBridge implements Bridge {
   #closing = false;
 
   private constructor(
-    worker: Worker,
+    { worker, port }: { worker: Worker; port: MessagePort },
     hello: RuntimeHello,
     arenas: SharedArenas,
     sink: RuntimeSink,
@@ -71,6 +74,7 @@ export class WorkerBridge implements Bridge {
   ) {
     this.#links = links;
     this.#worker = worker;
+    this.#port = port;
     this.hello = hello;
     this.arenas = arenas;
     this.#reader = new SharedTableReader(arenas, rows);
@@ -97,18 +101,28 @@ export class WorkerBridge implements Bridge {
     const answers = new Int32Array(stallWatch);
     // The worker needs the loader from NODE_OPTIONS only if a layer is not plain JavaScript, such as one in TypeScript.
     const needsLoader = settings.layers.some(({ module }) => !/\.[cm]?js$/.test(module));
+    const { port1: port, port2 } = new MessageChannel();
     const worker = new Worker(engineFile(settings.workerFile), {
-      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts, runs } satisfies WorkerInput,
+      workerData: {
+        hearsay: 'engine',
+        port: port2,
+        settings,
+        requireJoin,
+        stallWatch,
+        receipts,
+        runs,
+      } satisfies WorkerInput,
+      transferList: [port2],
       name: `hearsay ${settings.name}`.slice(0, 15),
       ...workerOptions(process.env, needsLoader),
     });
-    const report = reportsTo(sink, worker, new Receipts(receipts), new SharedRuns(runs), rows);
+    const report = reportsTo(sink, port, new Receipts(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
       let bridge: WorkerBridge | undefined;
       const links = programLinks(
         (member) => bridge?.member(member)?.stalled === true,
         (commands) =>
-          worker.postMessage(
+          port.postMessage(
             (packRecord(commands) ?? { kind: 'peerLinks', commands: withJoinedPieces(commands) }) satisfies ToWorker,
           ),
         (events) => sink.peerLinks(events),
@@ -124,13 +138,13 @@ export class WorkerBridge implements Bridge {
         if (bridge) bridge.#lost(error);
         else reject(error);
       };
-      worker.on('message', (message: FromWorker) => {
+      const receive = (message: FromWorker): void => {
         if (typeof message === 'number') report(message);
         else if (!('kind' in message)) sink.peerLinks([unpackArrival(message)]);
         else if (message.kind === 'handover') links.adopt(message.link, new HandedSocket(message.fd));
         else if (message.kind === 'ready') {
-          bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows, links);
-          if (settings.unref) worker.unref();
+          bridge = new WorkerBridge({ worker, port }, message.hello, message.arenas, sink, rows, links);
+          if (settings.unref) for (const handle of [worker, port]) handle.unref();
           signal?.removeEventListener('abort', abort);
           resolve(bridge);
         } else if (message.kind === 'failed') {
@@ -138,15 +152,23 @@ export class WorkerBridge implements Bridge {
           void worker.terminate();
         } else if (message.kind === 'lookUp') {
           const { id, source } = message;
-          void lookUp?.(source).then((result) => worker.postMessage({ kind: 'found', id, result } satisfies ToWorker));
+          void lookUp?.(source).then((result) => port.postMessage({ kind: 'found', id, result } satisfies ToWorker));
         } else if (message.kind === 'ask') {
-          if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
+          if (answerStallWatch(answers)) port.postMessage({ kind: 'recovered' } satisfies ToWorker);
         } else if (!bridge || !bridge.#receive(message)) report(message);
-      });
+      };
+      // The end of the thread may be reported before its last messages, which can hold the reason.
+      const drain = (): void => {
+        for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) receive(next.message);
+      };
+      port.on('message', receive);
       worker.on('error', (cause) => {
+        drain();
         fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread failed: ${cause.message}`, { cause }));
       });
       worker.on('exit', (code) => {
+        drain();
+        port.close();
         if (!bridge || !bridge.#closing)
           fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread ended unexpectedly (exit code ${code})`));
       });
@@ -164,7 +186,7 @@ export class WorkerBridge implements Bridge {
       // The data of a broadcast is already our own copy, so its buffer can be transferred.
       const data = name === 'broadcast' ? (args[0] as Uint8Array<ArrayBuffer>) : undefined;
       const moved = data && data.length >= MOVED_BYTES_MIN ? [data.buffer] : [];
-      this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker, moved);
+      this.#port.postMessage({ kind: 'call', id, name, args } satisfies ToWorker, moved);
     });
   }
 
@@ -244,13 +266,13 @@ async function terminate(worker: Worker): Promise<void> {
  */
 function reportsTo(
   sink: RuntimeSink,
-  worker: Worker,
+  port: MessagePort,
   receipts: Receipts,
   runs: SharedRuns,
   rows: RowCache,
 ): (message: Exclude<FromWorker, Uint8Array>) => void {
   const taken = (): void => {
-    if (receipts.give()) worker.postMessage({ kind: 'taken' } satisfies ToWorker);
+    if (receipts.give()) port.postMessage({ kind: 'taken' } satisfies ToWorker);
   };
   return (message) => {
     if (typeof message === 'number') {

@@ -1,4 +1,4 @@
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
 import { packRecord, unpackWrite } from '../bridge/link-records.ts';
@@ -15,9 +15,7 @@ import type { WorkerInput } from './worker-bridge.ts';
  * application's thread as messages.
  */
 export function runEngineThread(): void {
-  const port = parentPort;
-  if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
-  const { settings, requireJoin, stallWatch, receipts: taken, runs } = workerData as WorkerInput;
+  const { port, settings, requireJoin, stallWatch, receipts: taken, runs } = workerData as WorkerInput;
   const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
   const post = (message: FromWorker): void => poster.post(message);
 
