@@ -41,10 +41,13 @@ export {
 } from './cluster/features/map.ts';
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
+export type { ProgramReport, ShardActivity } from './cluster/features/program-report.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/requests.ts';
 export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/shards.ts';
 export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
+export type { TopicStats } from './cluster/features/topic-counters.ts';
 export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
+export type { WarningStats } from './cluster/features/warning-log.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';

@@ -82,6 +82,6 @@ function dismissClients(): void {
 }
 // This process was paused or cut off, and has missed lines. Its clients get them when they reconnect.
 cluster.on('rejoined', dismissClients);
-process.once('SIGTERM', () => cluster.shutdown({ close: [dismissClients, server] }).then(() => process.exit()));
+cluster.shutdownOnSignals({ close: [dismissClients, server] });
 process.once('disconnect', () => process.exit()); // main.ts has ended
 process.send?.(`ws://127.0.0.1:${port}`);

@@ -16,4 +16,4 @@ const cluster = await Cluster.start({
 });
 await cluster.registry().register({ name: service, port: server.address().port });
 
-process.once('SIGTERM', () => cluster.shutdown({ close: server }));
+cluster.shutdownOnSignals({ close: server });

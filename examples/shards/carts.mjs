@@ -14,7 +14,4 @@ const carts = cluster.shards('carts', {
 await carts.ready();
 const show = (reply) => console.log(Buffer.from(reply).toString());
 const timer = setInterval(() => carts.ask('user-17', 'apple').then(show, console.error), 1000);
-process.once('SIGINT', () => {
-  clearInterval(timer);
-  void cluster.leave();
-});
+cluster.shutdownOnSignals({ close: () => clearInterval(timer) });

@@ -53,6 +53,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
       release: (shard) => shard.release(),
       distrust: ({ states }) => states.distrust?.(),
       countActors,
+      countLoaded: ({ states }) => states.size,
     },
     open({ id, signal }, statesOf) {
       // This host may have given up the shard while the `gain` callback waited for the store. `signal` is then aborted

@@ -24,6 +24,10 @@ export class MemoryStates implements States, Session {
     this.#bytes = packed.length;
   }
 
+  get size(): number {
+    return this.#cache.entries.size;
+  }
+
   session(): Session {
     return this;
   }

@@ -15,6 +15,8 @@ export interface Session {
 
 /** The storage for the actor states of one open shard. */
 export interface States {
+  /** The number of actors in memory. */
+  readonly size: number;
   /** Returns the Session through which a new actor call reads and writes state. */
   session(): Session | Promise<Session>;
   /** Called when another host may have written the states. */

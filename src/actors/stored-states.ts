@@ -51,6 +51,10 @@ export class StoredStates implements States {
     this.#shard = shard;
   }
 
+  get size(): number {
+    return this.#current?.size ?? 0;
+  }
+
   session(): Session | Promise<Session> {
     if (this.#current?.isTrusted) return this.#current;
     this.#opening ??= this.#open().finally(() => {
@@ -161,6 +165,10 @@ class FencedSession implements Session {
     const { done } = this.#waiting.at(-1) ?? this.#addBatch();
     if (!this.#isCommitting) void this.#commitAll();
     return done;
+  }
+
+  get size(): number {
+    return this.#cache.entries.size;
   }
 
   close(): void {

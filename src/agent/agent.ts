@@ -8,6 +8,7 @@ import type { AgentContext, MetricSource } from './context.ts';
 import { listen, refuseTaken } from './http/listen.ts';
 import type { HttpServer } from './http/port.ts';
 import { type AgentLogbook, openLog } from './log.ts';
+import { Programs } from './programs.ts';
 import { firstContact } from './seeds/first-contact.ts';
 import { type FirstMembers, findFirstMembers } from './seeds/first-members.ts';
 import { FormerMembers } from './seeds/former-members.ts';
@@ -54,6 +55,7 @@ export class Agent implements AgentContext {
   readonly cluster: Cluster;
   readonly catalog: Catalog;
   readonly shards: ShardHealth;
+  readonly programs: Programs;
   readonly services: LocalServices;
   readonly kv: KvStore;
   readonly files: SavedFiles;
@@ -91,6 +93,7 @@ export class Agent implements AgentContext {
       cluster,
       searched.then(() => (isTransient(settings.values) ? undefined : firstContact(cluster, systemClock(true)))),
     );
+    this.programs = new Programs(cluster, systemClock(true));
     this.shards = new ShardHealth(cluster, systemClock(true));
     this.services = new LocalServices(cluster, log, systemClock(true));
     this.kv = new KvStore(cluster);

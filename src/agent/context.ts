@@ -2,6 +2,7 @@ import type { Cluster, Delivery } from '../index.ts';
 import type { Metric } from '../metrics/text.ts';
 import type { HttpServer } from './http/port.ts';
 import type { AgentLog } from './log.ts';
+import type { Programs } from './programs.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
 import type { LocalServices } from './services/local-services.ts';
@@ -18,6 +19,8 @@ export interface AgentContext {
   readonly catalog: Catalog;
   /** Shards and singletons of the whole cluster. */
   readonly shards: ShardHealth;
+  /** What the programs of the whole cluster do. */
+  readonly programs: Programs;
   /** Services that run beside this agent, and their checks. */
   readonly services: LocalServices;
   /** Keys and values for programs that were written for Consul. */

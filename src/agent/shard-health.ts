@@ -1,5 +1,6 @@
 import type { Cluster, ShardsStatus } from '../index.ts';
 import type { Clock } from '../util/clock.ts';
+import { CrashLosses } from './crash-losses.ts';
 import type { LiveEventKind } from './view/messages.ts';
 import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 
@@ -29,11 +30,18 @@ export class ShardHealth {
   readonly #clock: Clock;
   /** For each set of shards, by name: how many shards each host had open when it last replied. */
   #held = new Map<string, ReadonlyMap<string, number>>();
+  readonly #crashes: CrashLosses;
   #dueMs = 0;
 
   constructor(cluster: Cluster, clock: Clock) {
     this.#cluster = cluster;
     this.#clock = clock;
+    this.#crashes = new CrashLosses(cluster, clock);
+  }
+
+  /** Fetches the status of all shards now. */
+  async survey(): Promise<ShardsStatus[]> {
+    return this.#crashes.complete(await this.#cluster.admin.shards());
   }
 
   /** Calls refresh() now and then periodically, until the cluster stops. */
@@ -48,7 +56,7 @@ export class ShardHealth {
     if (this.#clock.now() < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     // The call rejects only on a member that has stopped or has no maps, and such a member sees no shards.
-    const all = await this.#cluster.admin.shards().catch(() => []);
+    const all = await this.survey().catch(() => []);
     this.#dueMs = this.#clock.now() + WATCHED_PAUSE_MS;
     if (this.#cluster.isStopped) return;
     const before = new Map(this.all.map((status) => [status.name, status]));

@@ -28,6 +28,14 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'list the datacenters, and the WAN links between them',
       load: async () => (await import('./operator/zones.ts')).zonesCommand(),
     },
+    programs: {
+      summary: 'list the version, backend and warnings of each member',
+      load: async () => (await import('./operator/programs.ts')).programsCommand(),
+    },
+    topics: {
+      summary: 'list topics with their rates, or follow one',
+      load: async () => (await import('./operator/topics.ts')).topicsCommand(),
+    },
     shards: {
       summary: 'list shards and singletons, with their owners and handoffs',
       load: async () => (await import('./operator/shards.ts')).shardsCommand(),

@@ -42,6 +42,7 @@ import type { ClusterMap } from './features/map.ts';
 import type { MapWarning } from './features/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
+import { warnOfMissingAddon } from './features/missing-addon.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { openRegistry } from './features/registry-port.ts';
@@ -49,8 +50,11 @@ import { type Answers, type QuestionHandler, Requests } from './features/request
 import { sendMessage } from './features/send.ts';
 import type { Shards, Singleton } from './features/shards.ts';
 import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
+import { exitOnSignals } from './features/signals.ts';
 import { summaryOf } from './features/summary.ts';
+import { TopicCounters } from './features/topic-counters.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
+import { WarningLog } from './features/warning-log.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
 import { seedsArgument, tagsArgument } from './input/arguments.ts';
 import { assertStarted } from './input/mistakes.ts';
@@ -98,8 +102,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #snapshot: MemberSnapshot;
   /** Creates the driver of the maps. It is set before a program gets the cluster. */
   #driveMaps!: () => MapDriver;
-  readonly #warn: MapWarning = (code, fields, message) =>
+  readonly #topics = new TopicCounters(() => this.#clock.wallMs());
+  readonly #warnings = new WarningLog();
+  readonly #warn: MapWarning = (code, fields, message) => {
+    this.#warnings.add(code, message, this.#clock.now());
     warn(this.#logger, code, { cluster: this.name, ...fields }, message);
+  };
   #maps: ClusterMaps | undefined;
   readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
   #registry: Registry | undefined;
@@ -131,10 +139,14 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
     this.#broadcasts = new Broadcasts(clock, (data, mode) => call('broadcast', data, mode), mayBatch);
-    const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
+    const operator = {
+      stats: () => this.stats(),
+      mapNames: () => this.mapNames(),
+      instances: () => this.#registry?.own ?? [],
+    };
     this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
     this.keys = new ClusterKeys(call, this.#requests);
-    this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
+    this.#dispatch = new Dispatch(this, logger, () => clock.now(), this.#topics, {
       member: (member) => {
         this.#maps?.onMemberChange(member);
         this.#calls.onMemberChange(member);
@@ -207,7 +219,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (signal) cluster.#forgetSignal = whenAborted(signal, () => void cluster.stop());
     if (cluster.#logger !== silentLogger)
       logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
-    noteStart(cluster, settings, cluster.#logger);
+    noteStart(cluster, settings, cluster.#warn);
+    warnOfMissingAddon(cluster.backend, cluster.#warn);
     setImmediate(() => cluster.#release());
     return cluster;
   }
@@ -290,6 +303,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     options: { readonly reliable?: boolean | undefined; readonly topic?: string | undefined } = {},
   ): Promise<void> {
     await sendMessage(this.#calls, (...args) => this.#call('send', ...args), to, data, options);
+    if (options?.topic !== undefined) this.#topics.sent(options.topic);
   }
 
   /**
@@ -330,7 +344,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * members have answered, resolves with the number of members that have the message.
    */
   async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
-    return await this.#broadcasts.send(data, options);
+    const delivery = this.#broadcasts.send(data, options);
+    if (options?.topic !== undefined) this.#topics.sent(options.topic);
+    return await delivery;
   }
 
   /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the update took too long. */
@@ -412,7 +428,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       this.#require(),
       this.#clock,
       this.#settings,
-      this.#logger,
+      this.#warn,
       this.#requests,
       options,
     );
@@ -515,6 +531,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#shutdown;
   }
 
+  /**
+   * Calls shutdown() and then exits the process, on SIGTERM, on SIGINT, and when a `node:cluster` worker is
+   * disconnected. A second signal exits at once. If shutdown() rejects, the error is printed and the exit code is 1.
+   * The process waits for all its members that have made this call. Returns a function that undoes it. Throws
+   * ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
+   */
+  shutdownOnSignals(options: ShutdownOptions = {}): () => void {
+    shutdownArguments(options);
+    return exitOnSignals(this, () => this.shutdown(options));
+  }
+
   /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
   stop(): Promise<void> {
     this.#stopping ??= this.#shutDown();
@@ -560,7 +587,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.#calls.stats, shards: this.#shards.stats, fetchLatency: this.#registry?.fetchLatency };
-    return withOwnStats(ofRuntime, { ...own, maps: this.#maps?.usage });
+    const [topics, warnings] = [this.#dispatch.subscriptions.stats, this.#warnings.stats(this.#clock.now())];
+    return withOwnStats(ofRuntime, { ...own, topics, warnings, maps: this.#maps?.usage });
   }
 
   async #call<K extends RuntimeCommandName>(

@@ -13,6 +13,7 @@ import { FailuresView } from './views/failures.tsx';
 import { MapsView } from './views/maps.tsx';
 import { MembersView } from './views/members.tsx';
 import { NetworkView } from './views/network.tsx';
+import { ProgramsView } from './views/programs.tsx';
 import { ServicesView } from './views/services.tsx';
 import { ShardsView } from './views/shards.tsx';
 import { SpreadView } from './views/spread.tsx';
@@ -105,6 +106,7 @@ const SHOW: Readonly<Record<View, (known: Picture) => preact.JSX.Element>> = {
   traffic: (known) => <TrafficView picture={known} />,
   events: (known) => <EventsView picture={known} />,
   shards: () => <ShardsView />,
+  programs: () => <ProgramsView />,
 };
 
 let end = follow();

@@ -12,7 +12,7 @@ export function onKey(event: KeyboardEvent): void {
     return;
   }
   const { view, item } = route.value;
-  const next = VIEWS[Number(key) - 1];
+  const next = VIEWS[[...'1234567890'].indexOf(key)];
   if (next) {
     go(next);
     scrollTo(0, 0);

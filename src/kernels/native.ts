@@ -72,9 +72,8 @@ function advice(inCheckout: string, installed: string): string {
 }
 
 /**
- * Loads the first file of `paths` that exists. A missing file is normal (no compiler, other platform) and
- * causes no warning. When a file exists but does not load, or was built from other sources, calls `warn` and
- * tries the next one.
+ * Loads the first file of `paths` that exists. When a file exists but does not load, or was built from other sources,
+ * calls `warn` and tries the next one.
  */
 export function loadNativeFrom(paths: readonly string[], warn: (message: string) => void): NativeLoad {
   const problems: string[] = [];
@@ -88,13 +87,13 @@ export function loadNativeFrom(paths: readonly string[], warn: (message: string)
   return { problem: problems.join('; ') || absence() };
 }
 
-/** Says that there is no addon, and what to do about it. */
+/** Says that there is no addon, and what to do about it. warnOfMissingAddon() knows it by "no native code". */
 function absence(): string {
   if (packageRoot === undefined)
     return `no native code lies beside this bundle (prebuilds/${platform()}.node of hearsay would be found there)`;
   return advice(
     'no native code is built here; `make native` builds it',
-    `hearsay has no native code for ${platform()}`,
+    `hearsay has no native code for ${platform()} in ${packageRoot}prebuilds`,
   );
 }
 

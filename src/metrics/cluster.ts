@@ -1,8 +1,10 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import type { ZoneInfo } from '../cluster/features/zones.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
+import { VERSION } from '../util/version.ts';
 import { mapMetrics } from './maps.ts';
 import { counter, gauge, histogram, latencies } from './metric.ts';
+import { programMetrics } from './programs.ts';
 import { shardMetrics } from './shards.ts';
 import type { Metric } from './text.ts';
 
@@ -33,7 +35,7 @@ export function clusterMetrics({
       name: 'hearsay_node_info',
       type: 'gauge',
       help: 'Always 1. Its labels say how this node runs.',
-      samples: [{ labels: { backend, packets }, value: 1 }],
+      samples: [{ labels: { backend, packets, version: VERSION }, value: 1 }],
     },
     gauge('hearsay_uptime_seconds', 'Time since this node started.', uptimeMs / 1000),
     gauge('hearsay_members', 'Members that this node knows, itself included.', ['status', members]),
@@ -145,6 +147,7 @@ export function clusterMetrics({
     ),
     ...mapMetrics(maps),
     ...shardMetrics(ofProgram),
+    ...programMetrics(ofProgram),
   ];
 }
 

@@ -104,6 +104,14 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
       'name',
       shards.flatMap(({ name, storeLatency }) => (storeLatency ? [[name, storeLatency] as const] : [])),
     ),
+    gauge(
+      'hearsay_actors',
+      'Actors in the memory of this host.',
+      byName(
+        ({ actors = 0 }) => actors,
+        hosted.filter(({ actors }) => actors !== undefined),
+      ),
+    ),
     {
       name: 'hearsay_alarm_runs_total',
       type: 'counter',

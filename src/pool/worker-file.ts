@@ -11,7 +11,9 @@ export const WORKER_FILE: string = findWorkerFile();
 function findWorkerFile(): string {
   try {
     // Webpack and ncc recognize this expression: they copy the file and put its new URL here.
-    return new URL('../../dist/cjs/worker.cjs', import.meta.url).href;
+    const { href } = new URL('../../dist/cjs/worker.cjs', import.meta.url);
+    // For a page of Next.js, that is the path under which a browser would get the file.
+    return href.startsWith('file:') ? href : '';
   } catch {
     return '';
   }
@@ -43,6 +45,6 @@ export function workerFileProblem(workerFile: string): string | undefined {
   return (
     `the worker file of hearsay is ${path === undefined ? 'not known' : `not at ${path}`}. If this application was bundled, mark ` +
     "hearsay as external, or copy the file that require.resolve('hearsay/worker') names beside the bundle and pass its path as " +
-    'the option workerFile'
+    "the option workerFile. In Next.js, set serverExternalPackages: ['hearsay']"
   );
 }

@@ -3,11 +3,14 @@ import type { CallHooks } from '../util/actor-hooks.ts';
 import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
 import { LatencyRecorder } from '../util/latency.ts';
+import { RecentCount } from '../util/recent-count.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
 import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
 import { decodeThrown, remoteError } from './remote-error.ts';
 
+/** The error rate covers one to two such periods, ms. */
+const RECENT_MS = 30_000;
 /** Memory limit for the unfinished calls to one named set of shards, and the overhead counted per call, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
 const CALL_COST_BYTES = 1024;
@@ -53,6 +56,8 @@ interface Call {
 /** Sends calls to the host that owns their key. It retries a call only if the call certainly did not run. */
 export class Caller {
   readonly latency = new LatencyRecorder();
+  readonly recentCalls = new RecentCount(RECENT_MS);
+  readonly recentErrors = new RecentCount(RECENT_MS);
   readonly failedByCode: Partial<Record<ErrorCode, number>> = {};
   readonly #context: Context;
   /** The host that answered last, by shard. */
@@ -221,6 +226,8 @@ export class Caller {
   #reject(call: Call, error: HearsayError): void {
     this.#context.counters.callsFailed++;
     this.failedByCode[error.code] = (this.failedByCode[error.code] ?? 0) + 1;
+    if (error.code !== 'ERR_CALL_REFUSED' && !call.settings.signal?.aborted)
+      this.recentErrors.add(this.#context.clock.now());
     call.reject(error);
   }
 
@@ -228,7 +235,9 @@ export class Caller {
     call.cancelPause?.();
     call.cancelTimeout?.();
     if (call.settings.signal) this.#unwatch(call.settings.signal, call);
-    this.latency.add(this.#context.clock.now() - call.beganMs);
+    const nowMs = this.#context.clock.now();
+    this.latency.add(nowMs - call.beganMs);
+    this.recentCalls.add(nowMs);
     this.#calls.delete(call);
     this.#bytes -= call.body.length + CALL_COST_BYTES;
   }

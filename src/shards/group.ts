@@ -19,13 +19,15 @@ export class Group {
   }
 
   get stats(): ShardStats {
-    const { name, counters, hosts } = this.context;
+    const { name, counters, hosts, clock } = this.context;
     const copies = this.host?.copies.all() ?? [];
     const open = copies.filter(({ phase }) => phase === 'open').length;
     const quorum = this.host && { hasQuorum: this.host.hasQuorum };
     const storeError = this.host?.standby.storeError;
     const storeLatency = this.host?.standby.storeLatency?.snapshot;
     const alarms = this.host?.hooks?.alarmStats();
+    const hooks = this.host?.hooks;
+    const values = copies.flatMap(({ activation }) => activation?.value ?? []);
     return {
       name,
       count: hosts.view.size,
@@ -34,6 +36,9 @@ export class Group {
       moving: copies.length - open,
       latency: this.caller.latency.snapshot,
       failedByCode: { ...this.caller.failedByCode },
+      recentCalls: this.caller.recentCalls.count(clock.now()),
+      recentErrors: this.caller.recentErrors.count(clock.now()),
+      ...(hooks && { actors: values.reduce<number>((sum, shard) => sum + hooks.countLoaded(shard), 0) }),
       ...quorum,
       ...(storeError !== undefined && { storeError }),
       ...(storeLatency && { storeLatency }),

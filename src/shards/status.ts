@@ -1,6 +1,7 @@
 import type { Context } from './context.ts';
 import { type Host, SINGLETON, STAGE, type View } from './hosts.ts';
 import type { StatusReply } from './messages.ts';
+import { STORAGE } from './storage.ts';
 import type { ShardHostStatus, ShardsStatus } from './types.ts';
 
 /** How long the status lists a loss of shard state, ms. */
@@ -36,6 +37,7 @@ export async function surveyStatus(context: Context, isRepeated = false): Promis
     isSettled: view.hasTakers && unavailable === 0 && isAgreed && isAtRest && context.hosts.view === view,
     unavailable,
     hosts: hosts.sort((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(view.storage === STORAGE.memory && { isInMemory: true }),
     ...(losses.length > 0 && { losses }),
   };
 }

@@ -208,6 +208,8 @@ export interface ShardsStatus {
   readonly unavailable: number;
   /** One entry for each host. */
   readonly hosts: readonly ShardHostStatus[];
+  /** Present for actors without a store, which are lost when their host fails. */
+  readonly isInMemory?: true;
   /** The hosts that have discarded state in the last ten minutes. Absent when there are none. */
   readonly losses?: readonly HostLosses[];
 }
@@ -254,6 +256,12 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly latency: Latency;
   /** `callsFailed` by the code of the error. */
   readonly failedByCode: Readonly<Partial<Record<ErrorCode, number>>>;
+  /** The calls of this member that have ended in the last 30 to 60 s. */
+  readonly recentCalls?: number;
+  /** Those of `recentCalls` that failed. A call that an actor refused or its caller aborted has not failed. */
+  readonly recentErrors?: number;
+  /** For a host of actors: the actors in its memory. */
+  readonly actors?: number;
   /** For a host of actors: the store's error, present while the host cannot use the store. */
   readonly storeError?: string;
   /** For a host of actors with a store: durations of the store's operations, the failed ones included. */

@@ -44,6 +44,8 @@ export interface HostHooks<Shard = unknown> {
   distrust(shard: Shard): void;
   /** Counts the actors in a shard's serialized state, as returned by the host's `lose` callback. */
   countActors(state: Uint8Array): number;
+  /** Counts the actors that an open shard has in memory. */
+  countLoaded(shard: Shard): number;
 }
 
 /** What actors get from the host of their shards. */

@@ -1,4 +1,5 @@
 import { AgentLogbook } from '../../src/agent/log.ts';
+import { Programs } from '../../src/agent/programs.ts';
 import { Catalog } from '../../src/agent/services/catalog.ts';
 import { KvStore } from '../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../src/agent/services/local-services.ts';
@@ -13,6 +14,7 @@ export function fakeContext(cluster: Cluster) {
   return {
     cluster,
     catalog: new Catalog(cluster),
+    programs: new Programs(cluster, systemClock(true)),
     shards: new ShardHealth(cluster, systemClock(true)),
     services: new LocalServices(cluster, log, systemClock(true)),
     kv: new KvStore(cluster),

@@ -1,12 +1,11 @@
 // @module-tag slow
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { expect, it, onTestFinished } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { runNode } from '../../scripts/run.mjs';
-import { silentLogger } from '../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
@@ -134,10 +133,9 @@ it("a cluster ignores what others post from the engine's thread, as node --watch
 
 it('a start that a hot reload repeats causes a warning, unless the earlier member has left', () => {
   const codes: unknown[] = [];
-  const logger = { ...silentLogger, warn: ({ code }: { code?: string }) => codes.push(code) };
   const start = (options = {}) => {
     const cluster = { name: 'a', isStopped: false };
-    noteStart(cluster, resolveOptions({ seeds: ['127.0.0.1'], ...options }).settings, logger);
+    noteStart(cluster, resolveOptions({ seeds: ['127.0.0.1'], ...options }).settings, (code) => codes.push(code));
     return cluster;
   };
   start().isStopped = true;
@@ -160,6 +158,18 @@ it('a copied worker file starts a node and loads the native code that was copied
   if (path === undefined) return;
   copyFileSync(path, join(scratch, name));
   expect((await startNode('b', { workerFile, backend: 'auto' })).backend.name).toBe('native');
+});
+
+it.each([
+  ['auto', 1],
+  ['js', 0],
+])('two members without an addon and with the backend %s give %i warning', async (HEARSAY_BACKEND, count) => {
+  const workerFile = join(mkdtempSync(join(scratch, 'bundle-')), 'worker.cjs');
+  copyFileSync(join(ROOT, 'dist', 'cjs', 'worker.cjs'), workerFile);
+  const body = BODY.replace("name: 'a'", `workerFile: ${JSON.stringify(workerFile)}`);
+  const program = `import { Cluster } from 'hearsay'; {${body}} {${body}}`;
+  const output = await run(['--input-type=module', '-e', program], { HEARSAY_BACKEND });
+  expect([output.split('[HEARSAY_NATIVE_MISSING]').length - 1, output.match(/^1 js$/gm)?.length]).toEqual([count, 2]);
 });
 
 it('a missing worker file causes an error that says what to do in a bundled application', async () => {

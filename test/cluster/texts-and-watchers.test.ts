@@ -1,5 +1,6 @@
 // Text comes back as it was given, and one subscriber costs the same beside any number of others.
 import { expect, test, vi } from 'vitest';
+import { TopicCounters } from '../../src/cluster/features/topic-counters.ts';
 import { Subscriptions } from '../../src/cluster/features/topics.ts';
 import { PrefixIndex } from '../../src/util/prefix-index.ts';
 import { joined } from '../helpers/simulations.ts';
@@ -56,7 +57,7 @@ test('a prefix index forgets what was deleted', () => {
 
 test('a subscription to a topic costs no more CPU time beside 50,000 others', () => {
   const cpuOf = (others: number): number => {
-    const subscriptions = new Subscriptions();
+    const subscriptions = new Subscriptions(new TopicCounters(Date.now));
     for (let i = 0; i < others; i++) subscriptions.add('topic', () => {});
     const before = process.cpuUsage();
     const ends = Array.from({ length: 1000 }, () => subscriptions.add('topic', () => {}));

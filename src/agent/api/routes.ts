@@ -17,6 +17,7 @@ import { mapRoutes } from './maps.ts';
 import { membersRoute } from './members.ts';
 import { waitingUntilKnown } from './not-known-yet.ts';
 import { withOpenApi } from './openapi.ts';
+import { programRoutes } from './programs.ts';
 import { selfRoute } from './self.ts';
 import { serviceRoutes } from './services.ts';
 import { shardsRoute } from './shards.ts';
@@ -32,6 +33,7 @@ export function routesOf(agent: AgentContext, view: View, clock: Clock): readonl
     membersRoute(agent),
     zonesRoute(agent),
     shardsRoute(agent),
+    ...programRoutes(agent),
     ...actionRoutes(agent),
     ...adminRoutes(agent),
     ...keyringRoutes(agent),

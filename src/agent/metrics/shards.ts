@@ -13,9 +13,10 @@ export function shardHealthMetrics(all: readonly ShardsStatus[]): Metric[] {
       'name',
       Object.fromEntries(all.map((status) => [status.name, storeErrorsOf(status).length])),
     ]),
-    gauge('hearsay_shard_state_lost', 'Whether a host has discarded state in the last ten minutes: 1 or 0.', [
-      'name',
-      Object.fromEntries(all.map(({ name, losses }) => [name, losses ? 1 : 0])),
-    ]),
+    gauge(
+      'hearsay_shard_state_lost',
+      'Whether a host has discarded state, or failed with actors in memory, in the last ten minutes: 1 or 0.',
+      ['name', Object.fromEntries(all.map(({ name, losses }) => [name, losses ? 1 : 0]))],
+    ),
   ];
 }

@@ -8,7 +8,9 @@ export interface ShardsSummary {
   readonly isSettled: boolean;
   readonly unavailable: number;
   readonly hosts: readonly ShardHostSummary[];
-  readonly losses?: readonly { readonly host: string; readonly count: number }[];
+  readonly losses?: readonly { readonly host: string; readonly count: number; readonly hasFailed?: boolean }[];
+  /** The calls of the last 30 to 60 s, those of them that failed, and the actors in memory. */
+  readonly activity?: { readonly calls: number; readonly errors: number; readonly actors: number };
 }
 
 export interface ShardHostSummary {
@@ -35,6 +37,8 @@ const HANDOFF_PHASES = ['closing', 'packed', 'offered'];
 const WAITING: Readonly<Record<string, string>> = { packed: 'not open' };
 /** Maximum number of items, such as `12 to web-2`, that movesOf() lists for one host. */
 const MOVES_SHOWN = 3;
+/** Failing calls are a problem from this share and this number on. */
+const ERRORS_MIN = { share: 0.05, count: 5 } as const;
 
 export function shardCount(count: number): string {
   return `${count} ${count === 1 ? 'shard' : 'shards'}`;
@@ -47,7 +51,7 @@ export function kindOf({ isSingleton, count }: ShardsSummary): string {
 export function conditionOf(summary: ShardsSummary): string {
   const { isSettled, unavailable, hosts } = summary;
   if (unavailable === 0 && storeErrorsOf(summary).length > 0) return 'store fails';
-  if (isSettled) return 'settled';
+  if (isSettled) return summary.losses ? 'settled, state lost' : 'settled';
   if (unavailable > 0) return `${unavailable} unavailable`;
   return hosts.length > 0 ? 'not settled' : 'no host';
 }
@@ -103,8 +107,26 @@ export function problemsOf(summary: ShardsSummary): string[] {
     ...(length > 0 ? [`${name} has a failing store on ${length} ${length === 1 ? 'host' : 'hosts'}`] : []),
     ...(unavailable > 0 ? [`${name} has ${lack}`] : []),
     ...(alarmProblemsOf(summary).length > 0 ? [`${name} has failing or overdue alarms`] : []),
+    ...(hasFailingCalls(summary) ? [`${name} fails ${errorPercent(summary)} % of its calls`] : []),
     ...(losses ? [`${name} has lost state`] : []),
   ];
+}
+
+export function hasFailingCalls({ activity }: ShardsSummary): boolean {
+  return activity !== undefined && activity.errors >= Math.max(ERRORS_MIN.count, ERRORS_MIN.share * activity.calls);
+}
+
+function errorPercent({ activity }: ShardsSummary): number {
+  return activity?.errors ? Math.round((100 * activity.errors) / Math.max(activity.calls, activity.errors)) : 0;
+}
+
+/** Such as `100 actors in memory; 20 of 40 recent calls failed (50 %)`. '' when there is nothing to say. */
+export function activityOf(summary: ShardsSummary): string {
+  const { calls = 0, errors = 0, actors = 0 } = summary.activity ?? {};
+  return [
+    ...(actors > 0 ? [`${actors} ${actors === 1 ? 'actor' : 'actors'} in memory`] : []),
+    ...(calls > 0 ? [`${errors} of ${calls} recent calls failed (${errorPercent(summary)} %)`] : []),
+  ].join('; ');
 }
 
 export function storeErrorsOf({ hosts }: Pick<ShardsSummary, 'hosts'>): string[] {
@@ -120,7 +142,11 @@ function alarmProblemsOf({ hosts }: ShardsSummary): string[] {
 /** The details of failing stores and alarms, and of lost state. */
 export function faultsOf(summary: ShardsSummary): string[] {
   const { losses = [] } = summary;
-  const lost = losses.map(({ host, count }) => `${host} has discarded the state of ${shardCount(count)}`);
+  const lost = losses.map(({ host, count, hasFailed }) =>
+    hasFailed
+      ? `${host} has failed, and the actors of its ${shardCount(count)} are lost`
+      : `${host} has discarded the state of ${shardCount(count)}`,
+  );
   return [...storeErrorsOf(summary), ...alarmProblemsOf(summary), ...lost];
 }
 

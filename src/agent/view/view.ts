@@ -259,6 +259,7 @@ export class View implements Channel {
     if (this.#viewers > 0) {
       void this.#inquiries.look();
       void this.#agent.shards.refresh();
+      if (this.#agent.shards.all.length > 0) void this.#agent.programs.read();
     }
     const update: Omit<Change, 'run' | 'number' | 'at'> = {
       ...members,
@@ -308,7 +309,7 @@ export class View implements Channel {
     const columns = this.#columns;
     const blocked = columns.count('b');
     const { down } = this.#agent.catalog.health;
-    const problems = this.#agent.shards.all.flatMap(problemsOf);
+    const problems = this.#agent.shards.all.flatMap((status) => problemsOf(this.#agent.programs.withActivity(status)));
     return {
       alive: columns.count('a') + blocked,
       suspected: columns.count('s'),

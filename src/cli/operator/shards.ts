@@ -1,5 +1,13 @@
 import type { Command } from 'commander';
-import { conditionOf, faultsOf, kindOf, movesOf, problemsOf, stateOf } from '../../agent/view/shard-words.ts';
+import {
+  activityOf,
+  conditionOf,
+  faultsOf,
+  kindOf,
+  movesOf,
+  problemsOf,
+  stateOf,
+} from '../../agent/view/shard-words.ts';
 import type { ShardsStatus } from '../../index.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
 import { printable } from '../../util/printable.ts';
@@ -13,7 +21,7 @@ type ShardsFlags = ClientFlags & { readonly key?: string };
 export function shardsCommand(): Command {
   return clientCommand(
     'shards',
-    'Lists shards and singletons. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, when a host cannot use its store, when an alarm fails or is overdue, or when state was discarded in the last ten minutes.',
+    'Lists shards, singletons and actors, with their failing calls. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, when a host cannot use its store, when an alarm fails or is overdue, when 5 % of the recent calls fail, or when state was lost in the last ten minutes.',
     'hearsay shards\nhearsay shards carts\nhearsay shards carts --key user-17',
   )
     .argument('[name]', 'only these shards, or this singleton')
@@ -47,6 +55,6 @@ function show(all: readonly ShardsStatus[], name: string | undefined, { key, for
 
 export function shardsText(status: ShardsStatus): string {
   const rows = status.hosts.map((host) => [`  ${host.name}`, stateOf(host), `${host.open.length} open`, movesOf(host)]);
-  const faults = faultsOf(status).map((text) => `  ${printable(text)}\n`);
+  const faults = [activityOf(status), ...faultsOf(status)].filter(Boolean).map((text) => `  ${printable(text)}\n`);
   return `${printable(status.name)}: ${kindOf(status)}, ${conditionOf(status)}\n${alignedRows(rows)}${faults.join('')}`;
 }

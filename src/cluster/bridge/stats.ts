@@ -5,6 +5,8 @@ import type { ShardStats } from '../../shards/types.ts';
 import type { MapUsage } from '../../state/replicated-map.ts';
 import type { TransportStats } from '../../transport/transport.ts';
 import type { Latency } from '../../util/latency.ts';
+import type { TopicStats } from '../features/topic-counters.ts';
+import type { WarningStats } from '../features/warning-log.ts';
 import type { EventStats } from './event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */
@@ -64,6 +66,13 @@ export interface ClusterStats {
    * fails. Absent before the first call.
    */
   readonly fetchLatency?: Readonly<Record<string, Latency>>;
+  /**
+   * All topics together under the name '', then the 50 busiest. Absent while no topic is in use. With more than 1,024
+   * topics, the counters of a quiet one may start again at 0.
+   */
+  readonly topics?: readonly TopicStats[];
+  /** One entry for each kind of warning that this node has given, the latest first. Absent if there is none. */
+  readonly warnings?: readonly WarningStats[];
 }
 
 /** The engine's part of the statistics. These are copies, because the engine continues to count. */
@@ -84,7 +93,7 @@ export function statsOfEngine(
 /** Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones. */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
-  own: { readonly [Key in 'links' | 'shards' | 'maps' | 'fetchLatency']: ClusterStats[Key] },
+  own: { readonly [Key in 'links' | 'shards' | 'maps' | 'fetchLatency' | 'topics' | 'warnings']: ClusterStats[Key] },
 ): Promise<ClusterStats> {
   return { ...(await ofRuntime), ...Object.fromEntries(Object.entries(own).filter(([, value]) => value)) };
 }

@@ -4,6 +4,7 @@ import { decodeTopicEvent } from '../../layers/topics/frame.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
 import { isDeathNotice, type RequestLayer } from '../features/requests.ts';
+import type { TopicCounters } from '../features/topic-counters.ts';
 import { Subscriptions } from '../features/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { toMember } from '../members/member.ts';
@@ -34,7 +35,7 @@ type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {
   readonly streams = new EventStreams();
-  readonly subscriptions = new Subscriptions();
+  readonly subscriptions: Subscriptions;
   isReachable = true;
   readonly #cluster: Emitter;
   readonly #logger: Logger;
@@ -42,7 +43,8 @@ export class Dispatch {
   readonly #receivers: Receivers;
   #rejoinedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(cluster: Emitter, logger: Logger, now: () => number, receivers: Receivers) {
+  constructor(cluster: Emitter, logger: Logger, now: () => number, topics: TopicCounters, receivers: Receivers) {
+    this.subscriptions = new Subscriptions(topics);
     this.#cluster = cluster;
     this.#logger = logger;
     this.#now = now;

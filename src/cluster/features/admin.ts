@@ -29,6 +29,7 @@ import {
   type OperatorRequest,
   type OperatorShards,
 } from './operator-requests.ts';
+import { isProgramReport, type ProgramReport } from './program-report.ts';
 import type { Requests } from './requests.ts';
 
 export { type Coordinate, distance } from '../../layers/coordinates/vivaldi.ts';
@@ -123,8 +124,8 @@ type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
 /**
  * Diagnostic requests for operators. Most are answered on the engine's thread of the member that is asked, so they work
- * even when its program is busy. The exceptions are suspicionAt(), mapNames(), drain() and drainShards(), which need
- * that member's application thread.
+ * even when its program is busy. The exceptions are suspicionAt(), programs(), mapNames(), drain() and drainShards(),
+ * which need that member's application thread.
  */
 export class ClusterAdmin {
   readonly #call: Bridge['call'];
@@ -208,6 +209,15 @@ export class ClusterAdmin {
   /** All shards and singletons of the cluster: which host has what, and what is moving. */
   shards(): Promise<ShardsStatus[]> {
     return this.#shards.overview();
+  }
+
+  /**
+   * Asks members for their version, backend, warnings, topics and calls. The result lacks the members that do not
+   * answer, or whose version has no such report.
+   */
+  async programs(members: readonly (Member | string)[]): Promise<ReadonlyMap<string, ProgramReport>> {
+    const answers = await this.#ask(targetsArgument('members', members), { what: 'program' });
+    return new Map([...answers].filter((entry): entry is [string, ProgramReport] => isProgramReport(entry[1])));
   }
 
   /** The names of the replicated maps that these members have open, in order. */

@@ -1,15 +1,18 @@
 import type { Registration } from '../../registry/registration.ts';
+import type { ClusterStats } from '../bridge/stats.ts';
 import type { SuspicionReport } from '../bridge/suspicion-report.ts';
 import { isRecord } from '../input/checks.ts';
+import { programReportOf } from './program-report.ts';
 
 /** What ClusterAdmin asks the application thread of another member. Request and answer are JSON. */
 export type OperatorRequest =
-  | { readonly what: 'maps' | 'drainShards' }
+  | { readonly what: 'maps' | 'drainShards' | 'program' }
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
 /** The parts of a node that are needed to answer an operator's request. */
 export interface OperatorPort {
+  stats(): Promise<ClusterStats>;
   mapNames(): readonly string[];
   /** The instances that this node has registered. */
   instances(): readonly Registration[];
@@ -38,6 +41,7 @@ export async function answerOperator(
 ): Promise<unknown> {
   const { what, name, service, undo } = isRecord(request) ? request : ({} as Record<string, unknown>);
   if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
+  if (what === 'program') return programReportOf(await port.stats());
   if (what === 'suspicion') return (await suspicions()).find((one) => one.name === name) ?? null;
   if (what === 'drainShards') return shards.startDrain();
   if (what !== 'drain') return undefined;

@@ -7,7 +7,6 @@ import type { Clock } from '../../util/clock.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import type { Bridge } from '../bridge/bridge.ts';
-import { type Logger, warn } from '../events/logger.ts';
 import type { ClusterMap } from './map.ts';
 import { distancesTo, pairsOf } from './nearest.ts';
 import type { ClusterNode } from './node.ts';
@@ -42,13 +41,13 @@ export function openRegistry(
   bridge: Bridge,
   clock: Clock,
   { profile, tuning }: ClusterSettings,
-  logger: Logger,
+  warn: RegistryPort['warn'],
   requests: Requests,
   options: RegistryOptions | undefined,
 ): Registry {
   const warnOnce: RegistryPort['warn'] = (code, fields, message) => {
     // `profile` is undefined only in a simulation, which has no operator to warn.
-    if (profile !== undefined) warn(logger, code, { cluster: cluster.name, ...fields }, message);
+    if (profile !== undefined) warn(code, fields, message);
   };
   const port: RegistryPort = {
     node: cluster.name,

@@ -2,6 +2,7 @@ import { parseFrame } from '../../layers/topics/frame.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
+import type { TopicCounters, TopicStats } from './topic-counters.ts';
 
 /** The topic of a message or a request. */
 export interface TopicOptions {
@@ -32,6 +33,15 @@ export class Subscriptions {
    */
   #lastTopic = '';
   #lastHead: Uint8Array | undefined;
+  readonly #counters: TopicCounters;
+
+  constructor(counters: TopicCounters) {
+    this.#counters = counters;
+  }
+
+  get stats(): TopicStats[] | undefined {
+    return this.#counters.stats(this.#byTopic);
+  }
 
   /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID. */
   add(topic: string, listener: TopicListener): () => void {
@@ -53,6 +63,7 @@ export class Subscriptions {
       this.#lastHead = body.slice(0, body.length - frame.data.length);
       this.#lastTopic = frame.topic;
     }
+    this.#counters.received(this.#lastTopic);
     const subscriptions = this.#byTopic.get(this.#lastTopic);
     if (subscriptions === undefined) return;
     const message: TopicMessage = { topic: this.#lastTopic, from, data: body.subarray(this.#lastHead.length), via };

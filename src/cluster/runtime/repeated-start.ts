@@ -1,4 +1,4 @@
-import { type Logger, warn } from '../events/logger.ts';
+import type { WarningCode } from '../../util/errors.ts';
 import type { RuntimeSettings } from '../options.ts';
 
 interface Started {
@@ -18,12 +18,16 @@ const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly c
  * running, with the same seeds and label. There is no warning if the option `name` or `bind` is set, because a second
  * start then either fails by itself or is intended.
  */
-export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {
+export function noteStart(
+  cluster: Started,
+  { naming, bind, seeds, label }: RuntimeSettings,
+  warn: (code: WarningCode, fields: object, message: string) => void,
+): void {
   if (naming === 'given' || bind !== undefined) return;
   const key = JSON.stringify([seeds, label]);
   const earlier = holder[LAST_START]?.key === key ? holder[LAST_START].cluster.deref() : undefined;
   holder[LAST_START] = { key, cluster: new WeakRef(cluster) };
   if (earlier === undefined || earlier.isStopped) return;
   const text = `this process already runs the member ${JSON.stringify(earlier.name)} with the same seeds. After a hot reload, let that one leave() first; otherwise give each member a name`;
-  warn(logger, 'HEARSAY_REPEATED_START', { cluster: cluster.name }, text);
+  warn('HEARSAY_REPEATED_START', {}, text);
 }

@@ -8,6 +8,7 @@ export const VIEWS = [
   'traffic',
   'events',
   'shards',
+  'programs',
 ] as const;
 export type View = (typeof VIEWS)[number];
 

@@ -1,4 +1,5 @@
 import type { MemberDetails, Suspicion } from '../../agent/view/messages.ts';
+import type { ProgramSummary } from '../../agent/view/program-words.ts';
 import { holdingsOf, type ShardsSummary } from '../../agent/view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { because } from '../parts/because.ts';
@@ -8,6 +9,7 @@ import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { go } from '../state/shell.ts';
 import { clock, short } from '../text.ts';
+import { Warnings } from './programs.tsx';
 
 const OUTCOME_TEXTS: Readonly<Record<Suspicion['outcome'], string>> = {
   failed: 'Why was it declared dead?',
@@ -24,6 +26,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
   // Fetch the details again when the member's state changes.
   const details = useAnswer<MemberDetails>(`member/${encodeURIComponent(name)}`, () => 10_000, state);
   const shards = useAnswer<readonly ShardsSummary[]>('shards', () => 10_000, state);
+  const program = useAnswer<ProgramSummary | null>(`programs/${encodeURIComponent(name)}`, () => 10_000, state).value;
   const tripMs = members.trips[id];
   const suspicion = picture.suspicions.get(id) ?? details.value?.suspicion;
   return (
@@ -57,7 +60,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
               <dt>Address</dt>
               <dd>{address}</dd>
               <dt>Runs</dt>
-              <dd>{version}</dd>
+              <dd>{program ? `hearsay ${program.version}, ${program.backend} backend` : version}</dd>
               {id !== picture.agent.self && state !== 'f' && state !== 'l' && (
                 <>
                   <dt>Round trip</dt>
@@ -90,6 +93,12 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
           )}
         </Part>
       </section>
+      {program && program.warnings.length > 0 && (
+        <section>
+          <h2>Its warnings</h2>
+          <Warnings warnings={program.warnings} />
+        </section>
+      )}
       {details.value && details.value.events.length > 0 && (
         <section>
           <h2>What happened to it</h2>

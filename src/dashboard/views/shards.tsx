@@ -1,6 +1,8 @@
 import {
+  activityOf,
   conditionOf,
   faultsOf,
+  hasFailingCalls,
   kindOf,
   movesOf,
   type ShardsSummary,
@@ -40,7 +42,7 @@ function Empty() {
 
 function Hosts({ shards }: { readonly shards: ShardsSummary }) {
   const most = Math.max(1, ...shards.hosts.map(({ open }) => open.length));
-  const isBad = shards.unavailable > 0 || storeErrorsOf(shards).length > 0;
+  const isBad = shards.unavailable > 0 || storeErrorsOf(shards).length > 0 || shards.losses;
   return (
     <section class="shards">
       <div class="bar">
@@ -48,6 +50,7 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
         <span class="soft">{kindOf(shards)}</span>
         <span class={isBad ? 'bad' : shards.isSettled ? 'good' : 'warn'}>{conditionOf(shards)}</span>
       </div>
+      {activityOf(shards) && <p class={hasFailingCalls(shards) ? 'bad' : 'soft'}>{activityOf(shards)}.</p>}
       {faultsOf(shards).map((text) => (
         <p key={text} class="bad">
           {text}.

@@ -18,7 +18,7 @@ import { classesAt, knownBy, NOT_ASKED, type Wave, waveOf } from './wave.ts';
 const KIND_TITLES = { rumor: 'A test rumor', broadcast: 'The last broadcast', failed: 'The last failure' } as const;
 const NONE: Readonly<Record<keyof typeof KIND_TITLES, string>> = {
   rumor: 'No test rumor was sent yet.',
-  broadcast: 'No program has sent a broadcast since this member started.',
+  broadcast: 'No program has sent a broadcast without a topic since this member started. Topics are under Programs.',
   failed: 'Nobody has failed since this member started.',
 };
 /** The animation of the spread (the wave) plays this many times slower than real time, so that it is visible. */

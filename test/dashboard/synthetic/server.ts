@@ -112,6 +112,8 @@ function answer(cluster: SyntheticCluster, method: string, path: string, query: 
       return method === 'POST' ? cluster.sendRumor(now) : (cluster.spread(query.get('news') ?? '', now) ?? null);
     case 'services':
       return name ? generateInstances(members, name) : generateServices(members);
+    case 'programs':
+      return name ? null : { living: 0, members: [], silent: [], topics: [], allTopics: { perSecond: 0 } };
     case 'shards':
       return [];
     case 'map-names':

@@ -13,7 +13,7 @@ if (workers.isWorker) {
   const server = createServer((_, response) => response.end(cluster.name)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   await registry.register({ name: 'web', port: server.address().port });
-  process.once('SIGTERM', () => cluster.shutdown({ close: server }).then(() => process.exit(0)));
+  cluster.shutdownOnSignals({ close: server });
   process.send('ready');
 } else {
   const start = async () => {

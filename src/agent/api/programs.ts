@@ -1,0 +1,81 @@
+import { isUtf8 } from 'node:buffer';
+import { topicArgument } from '../../cluster/input/arguments.ts';
+import type { Cluster, TopicMessage } from '../../index.ts';
+import { EventBuffer } from '../../util/event-buffer.ts';
+import type { AgentContext } from '../context.ts';
+import { HttpError, json, jsonLines } from '../http/answers.ts';
+import type { Route } from '../http/port.ts';
+import { refusing } from './actions.ts';
+
+/** What may wait for a slow reader of a topic. Beyond either limit, the oldest messages are dropped. */
+const MESSAGES_MAX = 16_384;
+const BYTES_MAX = 4 * 1024 * 1024;
+
+/** A line of `GET /v1/hearsay/topic`. */
+export type TopicLine =
+  | { readonly kind: 'listening' }
+  | { readonly kind: 'dropped'; readonly count: number }
+  | {
+      readonly kind: 'message';
+      /** Milliseconds since 1970. */
+      readonly at: number;
+      readonly from: string;
+      readonly encoding: 'utf8' | 'base64';
+      readonly data: string;
+    };
+
+export function programRoutes({ cluster, programs }: AgentContext): readonly Route[] {
+  return [
+    {
+      method: 'GET',
+      path: '/v1/hearsay/programs',
+      access: 'read',
+      summary: 'Asks up to 256 members for their version, backend and warnings, and lists the busiest topics.',
+      handle: async () => json(await programs.read()),
+    },
+    {
+      method: 'GET',
+      path: '/v1/hearsay/programs/:name',
+      access: 'read',
+      summary: 'Asks one member for its version, backend, warnings, topics and calls. null: it gives no report.',
+      handle: ({ params: { name = '' } }) =>
+        refusing(async () => {
+          if (!cluster.member(name)) throw new HttpError(404, `There is no member ${JSON.stringify(name)}.`);
+          const reports = await cluster.admin.programs([name]);
+          return json(reports.get(name) ?? null);
+        }),
+    },
+    {
+      method: 'GET',
+      path: '/v1/hearsay/topic',
+      access: 'read',
+      summary: 'Subscribes to a topic, and streams its messages.',
+      query: { name: 'The topic.' },
+      handle: ({ caller: { signal }, query }) =>
+        refusing(async () => {
+          const topic = query.get('name') ?? '';
+          return jsonLines(topicLines(cluster, topicArgument(topic), signal));
+        }),
+    },
+  ];
+}
+
+async function* topicLines(cluster: Cluster, topic: string, signal: AbortSignal): AsyncGenerator<TopicLine> {
+  if (signal.aborted) return;
+  const unsubscribe = cluster.subscribe(topic, (message) => lines.push(lineOf(message)));
+  const bytesOf = (line: TopicLine): number => (line.kind === 'message' ? line.data.length : 0);
+  const lines = new EventBuffer<TopicLine>(MESSAGES_MAX, unsubscribe, bytesOf, BYTES_MAX);
+  signal.addEventListener('abort', () => lines.close(), { once: true });
+  yield { kind: 'listening' };
+  for await (const line of lines) {
+    const count = lines.dropped;
+    lines.dropped = 0;
+    if (count > 0) yield { kind: 'dropped', count };
+    yield line;
+  }
+}
+
+function lineOf({ from, data }: TopicMessage): TopicLine {
+  const encoding = isUtf8(data) ? 'utf8' : 'base64';
+  return { kind: 'message', at: Date.now(), from, encoding, data: Buffer.from(data).toString(encoding) };
+}

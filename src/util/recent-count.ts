@@ -1,0 +1,33 @@
+/** Counts the events of the current period and the one before it, without a timer. */
+export class RecentCount {
+  readonly #periodMs: number;
+  #beganMs = 0;
+  #current = 0;
+  #previous = 0;
+
+  constructor(periodMs: number) {
+    this.#periodMs = periodMs;
+  }
+
+  add(nowMs: number): void {
+    this.#advance(nowMs);
+    this.#current++;
+  }
+
+  count(nowMs: number): number {
+    this.#advance(nowMs);
+    return this.#previous + this.#current;
+  }
+
+  perSecond(nowMs: number): number {
+    return (1000 * this.count(nowMs)) / (this.#periodMs + nowMs - this.#beganMs);
+  }
+
+  #advance(nowMs: number): void {
+    const periods = Math.floor((nowMs - this.#beganMs) / this.#periodMs);
+    if (periods === 0) return;
+    this.#previous = periods === 1 ? this.#current : 0;
+    this.#current = 0;
+    this.#beganMs += periods * this.#periodMs;
+  }
+}
