@@ -131,7 +131,7 @@ sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their 
 	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
 
 smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer
-	@for kind in '' --maps --zones --cuts --changes --detector --overload --chaos --shards --actors; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
+	@for kind in '' --maps --zones --cuts --changes --detector --overload --messages --chaos --shards --actors; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
 	@if git cat-file -e d7fbcc63 2>/dev/null; then $(NODE_TS) scripts/sim/mixed.ts d7fbcc63 --seeds 1 --only maps,shards; \
 	else echo 'SKIPPED the mixed trials: d7fbcc63 is not in the history here'; fi
 	@node scripts/plant-bugs.mjs --seeds 20 --only weak-refutation,believed-accusations

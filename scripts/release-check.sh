@@ -14,6 +14,7 @@ check() {
 
 check sweeps
 check sim-swarm "--overload --seeds 500"
+check sim-swarm "--messages --seeds 1000"
 check interop "installs tools runtimes ecosystem dashboard flags restarts settled"
 check platforms
 

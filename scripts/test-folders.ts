@@ -10,5 +10,6 @@ export const PURE_FOLDERS: readonly string[] = [
   'shards',
   'sim',
   'state',
+  'topics',
   'wire',
 ];

@@ -46,7 +46,14 @@ export type { Answers, Question, QuestionHandler } from './cluster/features/requ
 export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/shards.ts';
 export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
 export type { TopicStats } from './cluster/features/topic-counters.ts';
-export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
+export type {
+  PublishOptions,
+  SubscriptionOptions,
+  TopicGap,
+  TopicListener,
+  TopicMessage,
+  TopicOptions,
+} from './cluster/features/topics.ts';
 export type { WarningStats } from './cluster/features/warning-log.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';

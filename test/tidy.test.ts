@@ -3,7 +3,7 @@ import { join, relative, sep } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../src/util/errors.ts';
 import { ROOT, readText, repoPath } from './helpers/files.ts';
-import { orderComplaints } from './house/order.ts';
+import { orderComplaints, threadComplaints } from './house/order.ts';
 import {
   errorDocComplaints,
   importComplaints,
@@ -45,6 +45,12 @@ describe('the source tree', () => {
     expect(src.flatMap((path) => orderComplaints(path, readText(path)))).toEqual([]);
     expect(orderComplaints('src/protocol/probe/x.ts', "import type { A } from '../fast/a.ts';")).toHaveLength(1);
     expect(orderComplaints('src/protocol/fast/x.ts', "import { a } from '../probe/a.ts';")).toEqual([]);
+  });
+
+  test('the two threads of a cluster import only types from each other', () => {
+    expect(src.flatMap((path) => threadComplaints(path, readText(path)))).toEqual([]);
+    expect(threadComplaints('src/cluster/runtime/x.ts', "import { a } from '../features/a.ts';")).toHaveLength(1);
+    expect(threadComplaints('src/cluster/features/x.ts', "import { a } from '../runtime/a.ts';")).toHaveLength(1);
   });
 
   test('no file has a word that its room forbids', () => {

@@ -1,5 +1,5 @@
 // The limits for the cost of an attack, and the table with the measured cost.
-import { EVENT_LIMITS } from '../../modules/cluster/bridge/event-outbox.js';
+import { EVENT_LIMITS } from '../../modules/cluster/runtime/event-outbox.js';
 import { STREAM_BYTES_MAX } from '../../modules/driver/stream-budget.js';
 import { lan } from '../../modules/protocol/base/config.js';
 import { WAITING_BYTES_MAX } from '../../modules/protocol/sync/merger.js';

@@ -72,7 +72,7 @@ function figures(histogram) {
 }
 
 if (isMainThread) {
-  // The engine's thread does not get the flags of its process (src/cluster/runtime/worker-bridge.ts), so this file
+  // The engine's thread does not get the flags of its process (src/cluster/start/worker-bridge.ts), so this file
   // would not be loaded there.
   const threads = createRequire(import.meta.url)('node:worker_threads');
   threads.Worker = class extends threads.Worker {

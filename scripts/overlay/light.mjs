@@ -129,6 +129,8 @@ export class LightCluster {
         if (origin !== self.name) this.heard(self, id);
         return true;
       },
+      host: { queue: undefined, resumedMs: -Infinity },
+      report: () => {},
       readsBatches: () => true,
       allReadBatches: () => true,
       deliverBatch: (id, origin) => port.deliverBroadcast(id, origin),

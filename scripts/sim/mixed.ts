@@ -56,6 +56,13 @@ const trials = await loadTrials(ROOT, [
     `(node, ...args) => {
        const cluster = (node.engine.isOld ? Theirs : Ours)(node, ...args);
        cluster[Symbol.for('hearsay.crash')] ??= () => {};
+       const { link, rejoiner } = node;
+       // The bridge of a release without a RuntimeCore leaves the rejoiner to the simulation.
+       if (!link.onTurnEnd) {
+         const onEvent = link.onEvent.bind(link);
+         link.onTurnEnd = () => {};
+         link.onEvent = (event) => event.type === 'revised' || (onEvent(event), rejoiner.onEvent(event));
+       }
        return cluster;
      }`,
     'function',

@@ -1,10 +1,12 @@
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
+import { SharedBudget } from '../util/shared-budget.ts';
 import type { Channel } from './channel.ts';
 import { FULL_RECORD_BYTES } from './frames.ts';
 import { Inbound } from './inbound.ts';
 import { LINKS_MAX, type LinkCommand, type LinkEvent } from './link-port.ts';
 import { Outbound } from './outbound.ts';
+import { type LinkListener, opensTopics, type RawLinks } from './raw-links.ts';
 import { type Handler, type Outcome, Request, SERVICE, type Service } from './request.ts';
 
 /** A link without requests is closed after this time, ms. */
@@ -41,6 +43,8 @@ export interface CallsPort {
   nextPass(run: () => void): void;
   handler(service: number): Handler | undefined;
   message(from: string, address: Address, body: Uint8Array, taken: () => void): void;
+  /** Takes over an accepted link that has asked for topics. */
+  acceptTopics?(id: number, member: string): LinkListener;
   warn(fields: object, message: string): void;
 }
 
@@ -73,6 +77,7 @@ export class Calls {
   readonly #forRequests = new Map<string, Outbound>();
   /** Members that we have just failed to dial. Until `untilMs`, requests to them fail at once with the reason `why`. */
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
+  readonly #rawListeners = new Map<number, LinkListener>();
   readonly #local = new Set<Request>();
   readonly #dirty = new Set<Channel>();
   /** The bytes that each accepted link held when they were last counted. */
@@ -80,7 +85,7 @@ export class Calls {
   #heldBytes = 0;
   #commands: LinkCommand[] = [];
   #outboundCount = 0;
-  #queuedBytes = 0;
+  readonly #queued = new SharedBudget(REQUEST_QUEUE_BYTES);
   #faults = 0;
   #lastId = 0;
   #warnedMs = Number.NEGATIVE_INFINITY;
@@ -97,9 +102,25 @@ export class Calls {
   }
 
   get stats(): LinkStats {
-    const inbound = this.#channels.size - this.#outboundCount;
-    return { outbound: this.#outboundCount, inbound, queuedBytes: this.#queuedBytes, faults: this.#faults };
+    const outbound = this.#outboundCount + [...this.#rawListeners.keys()].filter((id) => id > 0).length;
+    const inbound = this.#channels.size + this.#rawListeners.size - outbound;
+    return { outbound, inbound, queuedBytes: this.#queued.bytes, faults: this.#faults };
   }
+
+  readonly raw: RawLinks = {
+    dial: (member, listener) => {
+      const id = ++this.#lastId;
+      this.#rawListeners.set(id, listener);
+      this.#host.drive([{ kind: 'open', id, member, isForRequests: true }]);
+      return id;
+    },
+    drive: (commands) => this.#host.drive(commands),
+    close: (id, member, fault) => {
+      this.#rawListeners.delete(id);
+      this.#host.drive([{ kind: 'close', id }]);
+      if (fault !== undefined) this.#noteFault(member, fault);
+    },
+  };
 
   /**
    * Sends a request. `done` is called once, and never before this returns. Do not change `body` afterwards. If `tail`
@@ -114,15 +135,15 @@ export class Calls {
     tail?: Uint8Array,
   ): Request {
     const cost = body.length + (tail?.length ?? 0) + REQUEST_COST_BYTES;
-    this.#queuedBytes += cost;
+    this.#queued.add(to, cost);
     const finish = (outcome: Outcome): void => {
-      this.#queuedBytes -= cost;
+      this.#queued.add(to, -cost);
       done(outcome);
     };
     const request = new Request(service, body, finish, tail);
     // The limit does not apply to the services from `shardControl` up, which carry shard handoffs and probes. These
     // must get through even when ordinary calls have filled the queue.
-    const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service < SERVICE.shardControl;
+    const isFull = !this.#queued.allows(to, 0) && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
     if (why !== undefined) this.#host.clock.soon(() => request.fail(why));
     return request;
@@ -134,7 +155,9 @@ export class Calls {
     if (this.#arrivedBytes >= FULL_RECORD_BYTES) this.#flush();
     for (const event of events) {
       const channel = this.#channels.get(event.id);
-      if (!channel) {
+      const listener = channel ? this.#passToTopics(channel, event) : this.#rawListeners.get(event.id);
+      if (listener) listener(event);
+      else if (!channel) {
         if (event.kind === 'opened') this.#onOpened(event.id, event.member, event.address);
       } else if (event.kind === 'closed') this.#onClosed(channel, event.why, event.isFault);
       else if (event.kind === 'expired') this.#onExpired(channel);
@@ -150,6 +173,15 @@ export class Calls {
         }
       }
     }
+  }
+
+  #passToTopics(channel: Outbound | Inbound, event: LinkEvent): LinkListener | undefined {
+    const isAsked = channel.isFresh && channel.id < 0 && event.kind === 'data' && opensTopics(event.data);
+    if (!isAsked || !(channel as Inbound).isAccepting || !this.#host.acceptTopics) return undefined;
+    this.#forget(channel, 'it carries topics');
+    const listener = this.#host.acceptTopics(channel.id, channel.member);
+    this.#rawListeners.set(channel.id, listener);
+    return listener;
   }
 
   /**
@@ -325,12 +357,16 @@ export class Calls {
   }
 
   #fault(channel: Outbound | Inbound, why: string): void {
-    this.#faults++;
     this.#close(channel, why);
+    this.#noteFault(channel.member, why);
+  }
+
+  #noteFault(member: string, why: string): void {
+    this.#faults++;
     const nowMs = this.#host.clock.now();
     if (nowMs - this.#warnedMs < WARNING_PAUSE_MS) return;
     this.#warnedMs = nowMs;
-    this.#host.warn({ member: channel.member }, `closed the link with ${JSON.stringify(channel.member)}: ${why}`);
+    this.#host.warn({ member }, `closed the link with ${JSON.stringify(member)}: ${why}`);
   }
 
   #close(channel: Outbound | Inbound, why: string): void {

@@ -1,3 +1,4 @@
+import { assert } from '../util/assert.ts';
 import { FRAME_HEAD_BYTES, type Frame, FrameReader, FrameWriter } from './frames.ts';
 import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from './link-port.ts';
 
@@ -15,6 +16,8 @@ export abstract class Channel {
   protected readonly reader = new FrameReader();
   /** The flow-control window: how many more bytes we may send before the other side grants new credit. */
   protected windowBytes = WINDOW_BYTES;
+  /** True until the first data arrives. */
+  isFresh = true;
   #creditBytes = 0;
   readonly #onFrame = (frame: Frame): void => this.onFrame(frame);
 
@@ -28,6 +31,7 @@ export abstract class Channel {
    * protocol.
    */
   receive(data: Uint8Array, credit: number): boolean {
+    this.isFresh = false;
     this.windowBytes += credit;
     this.#creditBytes += data.length;
     return this.windowBytes <= WINDOW_BYTES && this.reader.push(data, this.#onFrame);
@@ -49,6 +53,7 @@ export abstract class Channel {
       const credit = isBehind ? 0 : this.#creditBytes;
       this.windowBytes -= waitingBytes - this.writer.bytes;
       this.#creditBytes -= credit;
+      assert(this.windowBytes >= 0, 'a link stays within its window');
       commands.push({ kind: 'write', id: this.id, pieces, credit, wantsReceipt: wantsReceipt && !this.#canWrite });
     } while (this.#canWrite);
   }

@@ -50,6 +50,10 @@ export class Inbound extends Channel {
     );
   }
 
+  get isAccepting(): boolean {
+    return !this.#isLeaving;
+  }
+
   /** Starts no more requests, and tells the other side the id of the last accepted request. */
   sayGoodbye(): void {
     if (this.#isLeaving) return;

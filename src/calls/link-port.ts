@@ -13,6 +13,9 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Maximum number of links that a member opens, and of those that it accepts. */
 export const LINKS_MAX = 1024;
 
+/** Why a link to a member without the layer `links` does not open. */
+export const TAKES_NO_LINKS = 'it is not a live member that accepts links';
+
 /** A command from the calls half of a link to its socket half. */
 export type LinkCommand =
   /**

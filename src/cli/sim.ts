@@ -38,6 +38,7 @@ const SUBJECTS = {
   changes: 'each kind of change is made once, and must reach every member soon, in about one packet',
   detector: 'proxies, firewalls, partial partitions and restarts, which must cause no false crash and no flapping',
   overload: 'all members share a CPU that is too slow for ten seconds, while up to half of them die',
+  messages: 'programs that publish, broadcast and send, while one is slow, blocked or cut off',
   chaos: 'up to 200 programs with default options that restart and are replaced',
   shards: 'hosts of shards, whose contents are followed through faults',
   actors: 'durable actors that move money while hosts and their database fail',

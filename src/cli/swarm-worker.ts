@@ -4,6 +4,7 @@ import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runCutTrial } from '../sim/trial/cut-trial.ts';
 import { runDetectorTrial } from '../sim/trial/detector-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
+import { runMessageTrial } from '../sim/trial/message-trial.ts';
 import { runOverloadTrial } from '../sim/trial/overload-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
@@ -23,6 +24,7 @@ export const TRIALS = {
   changes: runChangeTrial,
   detector: runDetectorTrial,
   overload: runOverloadTrial,
+  messages: runMessageTrial,
   shards: runShardTrial,
   actors: runActorTrial,
 } as const;

@@ -15,6 +15,7 @@ export type TrialSubject =
   | 'changes'
   | 'detector'
   | 'overload'
+  | 'messages'
   | 'chaos'
   | 'shards'
   | 'actors';

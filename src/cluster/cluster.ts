@@ -1,7 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
 import { SERVICE } from '../calls/request.ts';
-import type { MapDriver } from '../driver/map-driver.ts';
 import { callLayer } from '../layers/call.ts';
 import { withoutBatches } from '../protocol/base/events.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
@@ -11,7 +10,7 @@ import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/ty
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
-import { NUMBER, readOptions } from '../util/options.ts';
+import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
 import { ATTACH, type Attachment, type ClusterSettings, CRASH } from './bridge/attachment.ts';
@@ -24,6 +23,8 @@ import {
   type RuntimeSink,
 } from './bridge/bridge.ts';
 import type { BroadcastOptions, Delivery } from './bridge/delivery.ts';
+import { broadcastOptions } from './bridge/delivery.ts';
+import { LANE, laneOf } from './bridge/event-rules.ts';
 import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
@@ -32,31 +33,38 @@ import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { ClusterAdmin } from './features/admin.ts';
-import { Broadcasts } from './features/broadcasts.ts';
 import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
-import { leaveCluster } from './features/leave.ts';
 import type { ClusterMap } from './features/map.ts';
+import type { MapPort } from './features/map-port.ts';
 import type { MapWarning } from './features/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
 import { warnOfMissingAddon } from './features/missing-addon.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
+import { type Published, PubSub } from './features/pubsub.ts';
 import { openRegistry } from './features/registry-port.ts';
 import { type Answers, type QuestionHandler, Requests } from './features/requests.ts';
-import { sendMessage } from './features/send.ts';
+import { SendQueue } from './features/send-queue.ts';
 import type { Shards, Singleton } from './features/shards.ts';
 import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
 import { exitOnSignals } from './features/signals.ts';
-import { summaryOf } from './features/summary.ts';
-import { TopicCounters } from './features/topic-counters.ts';
-import type { TopicListener, TopicOptions } from './features/topics.ts';
+import type { PublishOptions, SubscriptionOptions, TopicListener, TopicOptions } from './features/topics.ts';
 import { WarningLog } from './features/warning-log.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
-import { seedsArgument, tagsArgument } from './input/arguments.ts';
+import {
+  booleanArgument,
+  dataArgument,
+  framedArgument,
+  optionsArgument,
+  seedsArgument,
+  tagsArgument,
+  targetArgument,
+  topicHeadArgument,
+} from './input/arguments.ts';
 import { assertStarted } from './input/mistakes.ts';
 import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
@@ -66,12 +74,17 @@ import { type Member, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
-import { noteStart } from './runtime/repeated-start.ts';
-import { startRuntime, withFreeName } from './runtime/start-runtime.ts';
 import type { Seeds } from './seeds/lookup.ts';
+import { noteStart } from './start/repeated-start.ts';
+import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
+/** Longest delay of setTimeout. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+/** The lanes of the messages that arrive on links. They follow those of the engine's events. */
+const LINK_LANE = LANE.program + 1;
+const PUBLISH_LANE = LINK_LANE + 1;
 
 /**
  * A node's membership in a gossip cluster.
@@ -100,9 +113,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #lastStats: Promise<ClusterStats> | undefined;
   #forgetSignal: () => void = () => {};
   #snapshot: MemberSnapshot;
-  /** Creates the driver of the maps. It is set before a program gets the cluster. */
-  #driveMaps!: () => MapDriver;
-  readonly #topics = new TopicCounters(() => this.#clock.wallMs());
+  /** Creates the port of the maps. It is set before a program gets the cluster. */
+  #openMaps!: () => MapPort;
+  #mapPort: MapPort | undefined;
+  /** Cancels the lookups of seeds. */
+  readonly #lookups = new AbortController();
   readonly #warnings = new WarningLog();
   readonly #warn: MapWarning = (code, fields, message) => {
     this.#warnings.add(code, message, this.#clock.now());
@@ -113,11 +128,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
-  readonly #broadcasts: Broadcasts;
+  readonly #sendQueue: SendQueue;
+  #openPubSub: PubSub | undefined;
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventBatcher<GossipEvent>;
+  readonly #slices: EventBatcher<GossipEvent | Published>;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
@@ -131,14 +147,16 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       bridge: () => this.#require(),
       member: (name) => this.member(name),
       handler: (service) => (service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service)),
-      events: (events, taken) => this.#slices.push(events, taken),
+      events: (events, taken) => this.#slices.defer(events, taken, LINK_LANE),
+      acceptTopics: (id, member) => this.#pubSub.subscriber.accept(id, member),
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
     this.#requests = new Requests(this.#layers, this.#calls, clock);
+    this.#requests.onRouting = (from, notice) => this.#openPubSub?.onNotice(from, notice);
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
-    this.#broadcasts = new Broadcasts(clock, (data, mode) => call('broadcast', data, mode), mayBatch);
+    this.#sendQueue = new SendQueue({ call, barrier: (run) => this.#require().barrier(run) }, clock, mayBatch);
     const operator = {
       stats: () => this.stats(),
       mapNames: () => this.mapNames(),
@@ -146,10 +164,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     };
     this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
     this.keys = new ClusterKeys(call, this.#requests);
-    this.#dispatch = new Dispatch(this, logger, () => clock.now(), this.#topics, {
+    this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
+      subscriptions: () => this.#pubSub.subscriptions,
       member: (member) => {
         this.#maps?.onMemberChange(member);
         this.#calls.onMemberChange(member);
+        this.#openPubSub?.onMemberChange(member);
         this.#shards.onMemberChange(member);
         this.#registry?.onMemberChange(member);
       },
@@ -158,22 +178,21 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         this.#shards.onZoneChange(zone, isLost);
         this.#registry?.onZoneChange(zone, isLost);
       },
-      maps: (from, data) => this.#maps?.receive(from, data),
-      leaves: (request) => void this.#leafRequests.answer(request),
+      maps: (...event) => this.#mapPort?.receive(...event),
+      leaves: (id, body) => void this.#leafRequests.answer(id, body),
       request: (...request) => void this.#requests.receive(...request),
     });
     this.#slices = new EventBatcher(
-      (event) => this.#dispatch.deliver(event),
+      (event) => (event.type === 'published' ? this.#pubSub.deliverNext(event) : this.#dispatch.deliver(event)),
       true,
-      // Use the wall clock, because the batcher reads the time after each event and the monotonic clock is far slower.
-      () => clock.wallMs(),
+      clock,
     );
   }
 
   /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
-  static [ATTACH]({ settings, clock, openBridge, driveMaps, logger = silentLogger }: Attachment): Cluster {
+  static [ATTACH]({ settings, clock, openBridge, openMaps, logger = silentLogger }: Attachment): Cluster {
     const cluster = new Cluster(settings, logger, clock);
-    cluster.#driveMaps = driveMaps;
+    cluster.#openMaps = openMaps;
     cluster.#bridge = openBridge(cluster.#sink());
     cluster.#release();
     return cluster;
@@ -182,6 +201,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal Called by the simulator when it crashes this node's process. Aborts the signals of all shards. */
   [CRASH](): void {
     this.#shards.abortAll();
+    this.#sendQueue.abandon();
+    this.#openPubSub?.stop();
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
@@ -208,9 +229,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     // map() is synchronous and cannot await an import. So load its code now, while the engine's thread starts.
     const maps = import('./features/map-port.ts');
     maps.catch(() => undefined);
-    cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#clock, signal);
-    const { driveMaps } = await maps.catch((error: unknown) => cluster.stop().then(() => Promise.reject(error)));
-    cluster.#driveMaps = () => driveMaps(cluster.name, cluster.#clock, () => cluster.#require(), cluster.#warn);
+    cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#lookups, signal);
+    const { MapPort } = await maps.catch((error: unknown) => cluster.stop().then(() => Promise.reject(error)));
+    cluster.#openMaps = () =>
+      new MapPort(cluster.#require(), Math.floor(Math.random() * 2 ** 32), cluster.#clock, cluster.#warn);
     cluster.#snapshot = new MemberSnapshot(cluster.name);
     if (signal?.aborted) {
       await cluster.stop();
@@ -221,7 +243,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
     noteStart(cluster, settings, cluster.#warn);
     warnOfMissingAddon(cluster.backend, cluster.#warn);
-    setImmediate(() => cluster.#release());
+    cluster.#clock.soon(() => cluster.#release());
     return cluster;
   }
 
@@ -302,16 +324,61 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     data: Uint8Array | string,
     options: { readonly reliable?: boolean | undefined; readonly topic?: string | undefined } = {},
   ): Promise<void> {
-    await sendMessage(this.#calls, (...args) => this.#call('send', ...args), to, data, options);
-    if (options?.topic !== undefined) this.#topics.sent(options.topic);
+    const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
+    const target = targetArgument('to', to);
+    const isReliable = booleanArgument('reliable', reliable, false);
+    await this.#send(target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+    if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
+  }
+
+  #send(target: string, bytes: Uint8Array, isReliable: boolean, hasTopic: boolean): Promise<unknown> {
+    const toEngine = (message: Uint8Array) => this.#sendQueue.send(target, message, isReliable, hasTopic);
+    return isReliable ? this.#calls.send(target, bytes, hasTopic, toEngine) : toEngine(bytes);
   }
 
   /**
-   * Calls `listener` with each message that send() or broadcast() sent with this `topic`. Such messages cause no
-   * 'message' events. Returns a function that ends the subscription.
+   * Calls `listener` with each message that publish(), send() or broadcast() sent with this `topic`. Such messages
+   * cause no 'message' events. Returns a function that ends the subscription.
    */
-  subscribe(topic: string, listener: TopicListener): () => void {
-    return this.#dispatch.subscriptions.add(topic, listener);
+  subscribe(topic: string, listener: TopicListener, options?: SubscriptionOptions): () => void {
+    return this.#pubSub.subscriptions.add(topic, listener, options);
+  }
+
+  /**
+   * Resolves when every reachable publisher knows the subscriptions made so far. From then on, each message that is
+   * published for them arrives, or causes a gap. It waits at most two seconds for a member.
+   */
+  async subscribed(): Promise<void> {
+    if (this.#stopping) throw stopped();
+    await this.#pubSub.subscriber.subscribed();
+  }
+
+  /**
+   * Sends up to 16 MiB to the subscribers of a topic, and to no other member (docs/topics.md). They get it at most once
+   * and in this member's order, or they get a gap. The promise is for backpressure, and confirms no delivery.
+   */
+  publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
+    // An async function would create a promise for each message.
+    try {
+      if (this.#stopping) throw stopped();
+      return this.#pubSub.publish(topic, data, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  get #pubSub(): PubSub {
+    this.#openPubSub ??= new PubSub({
+      bridge: this.#require(),
+      clock: this.#clock,
+      calls: this.#calls,
+      hasExtensions: this.#settings.tuning.extensions !== false,
+      queueBytes: this.#settings.publishQueueBytes,
+      warn: this.#warn,
+      queue: (events, taken) => this.#slices.defer(events, taken, PUBLISH_LANE),
+      sendReliable: (member, frame) => this.#send(member, frame, true, true),
+    });
+    return this.#openPubSub;
   }
 
   /**
@@ -344,8 +411,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * members have answered, resolves with the number of members that have the message.
    */
   async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
-    const delivery = this.#broadcasts.send(data, options);
-    if (options?.topic !== undefined) this.#topics.sent(options.topic);
+    const [mode, topic] = broadcastOptions(options);
+    if (this.#stopping) throw stopped();
+    const delivery = this.#sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
+    if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
     return await delivery;
   }
 
@@ -414,7 +483,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#require();
     if (this.#stopping) throw stopped();
     checkMaps(this.#settings);
-    this.#maps ??= new ClusterMaps(this.#driveMaps(), this.#clock, this.#warn);
+    this.#mapPort ??= this.#openMaps();
+    this.#maps ??= new ClusterMaps(this.#mapPort.driver, this.#clock, this.#warn);
     return this.#maps;
   }
 
@@ -508,12 +578,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
-    const parts = { shards: this.#shards, calls: this.#calls, maps: () => this.#maps, clock: this.#clock };
-    const announce = (ms: number): Promise<unknown> => {
-      this.#broadcasts.flush();
-      return this.#call('leave', ms);
-    };
-    if (!this.#stopping) this.#leaving ??= leaveCluster(this, parts, announce, { timeoutMs, lingerMs });
+    if (!this.#stopping) this.#leaving ??= this.#leave(timeoutMs, lingerMs);
     await (this.#stopping ?? this.#leaving);
     if (rejectOnLoss) this.#shards.assertNoLoss();
   }
@@ -556,7 +621,47 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal What console.log() shows. */
   [inspect.custom](depth: number, options: InspectOptions): string {
     if (depth < 0) return `[Cluster ${this.name}]`;
-    return `Cluster ${inspect(this.#bridge ? summaryOf(this) : { name: this.name }, options)}`;
+    if (!this.#bridge) return `Cluster ${inspect({ name: this.name }, options)}`;
+    const members = { alive: 0, suspect: 0, dead: 0, left: 0 };
+    for (const { status } of this.members({ all: true })) members[status]++;
+    const state = this.isStopped ? 'stopped' : 'running';
+    return `Cluster ${inspect({ name: this.name, address: this.self.address, backend: this.backend.name, members, state }, options)}`;
+  }
+
+  /** Hands shards, map writes and queued messages over, announces the leave, and stops the node in any case. */
+  async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
+    const clock = this.#clock;
+    try {
+      const drained = this.#shards.drain();
+      if (drained) await drained;
+      if (this.isStopped) return;
+      const announce = (ms: number) => this.#announceLeave(ms);
+      await (this.#maps?.beforeLeaving(timeoutMs, announce) ?? announce(timeoutMs));
+      if (lingerMs > 0 && !this.isStopped)
+        await clock.during(new Promise<void>((resolve) => clock.after(lingerMs, resolve)));
+      await this.#calls.goodbye(timeoutMs);
+    } finally {
+      await this.stop();
+    }
+  }
+
+  /** Waits up to half of the timeout (0 = no limit) for the program's messages, and then announces the leave. */
+  async #announceLeave(timeoutMs: number): Promise<boolean> {
+    const endMs = this.#clock.now() + (timeoutMs / 2 || TIMER_MS_MAX);
+    const leftMs = (): number => Math.max(1, Math.floor(endMs - this.#clock.now()));
+    const published = this.#pubSub.leave(leftMs());
+    const isPublished = !published || (await published);
+    // A message that its link hands back goes into the send queue, so that comes last.
+    const flushed = this.#calls.flushed(leftMs());
+    if (flushed) await flushed;
+    const isSent = this.#sendQueue.isIdle || (await this.#sendQueue.sent(leftMs()));
+    if (!isSent || !isPublished)
+      this.#warn(
+        'HEARSAY_MESSAGES_UNSENT',
+        { timeoutMs },
+        'this node leaves before all its messages are sent; give leave() a longer `timeoutMs`',
+      );
+    return this.#call('leave', timeoutMs && Math.ceil(timeoutMs / 2 + leftMs()));
   }
 
   async #shutDown(): Promise<void> {
@@ -564,17 +669,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (!bridge) return;
     this.#forgetSignal();
     this.#shards.stop();
-    this.#broadcasts.flush();
+    this.#openPubSub?.stop();
+    this.#sendQueue.flush();
     this.#calls.stop();
     this.#maps?.stop();
     this.#registry?.end();
     this.#lastStats = this.#withOwnStats(bridge.call('stats'));
     this.#lastStats.catch(() => undefined);
     await bridge.call('stop').catch(() => undefined);
+    this.#lookups.abort();
     await bridge.close();
-    this.#calls.flush();
-    this.#slices.release();
-    await this.#slices.drained();
+    await this.#slices.finish();
     this.#dispatch.streams.close();
     this.#logger.info({ cluster: this.name }, 'cluster stopped');
   }
@@ -587,7 +692,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.#calls.stats, shards: this.#shards.stats, fetchLatency: this.#registry?.fetchLatency };
-    const [topics, warnings] = [this.#dispatch.subscriptions.stats, this.#warnings.stats(this.#clock.now())];
+    const [topics, warnings] = [this.#openPubSub?.subscriptions.stats, this.#warnings.stats(this.#clock.now())];
     return withOwnStats(ofRuntime, { ...own, topics, warnings, maps: this.#maps?.usage });
   }
 
@@ -610,7 +715,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #sink(): RuntimeSink {
     return {
-      events: (events, taken) => this.#slices.push(withoutBatches(events), taken),
+      events: (events, taken) => this.#slices.push(withoutBatches(events), taken, laneOf(events)),
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
         if (code) this.#warn(code, fields, message);

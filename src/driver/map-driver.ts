@@ -17,6 +17,8 @@ export interface MapDriverPort extends MemberSource, MapProblems, Pick<Replicato
   announce(done: () => void): void;
   /** Sends a map replication message to a member. `sent` is called with the result; omit it if you do not need that. */
   send(message: StateMessage, sent?: (isWritten: boolean) => void): void;
+  /** Called when all messages of a turn have been passed to send(). */
+  flush?(): void;
 }
 
 /**
@@ -119,6 +121,7 @@ export class MapDriver {
       hasMore = this.#replicator.work(nowMs);
     } finally {
       this.#flush();
+      this.#port.flush?.();
       if (hasMore) this.#wake();
       this.#arm(nowMs);
     }

@@ -1,4 +1,5 @@
 import type { LeaseRequest } from '../calls/lease-port.ts';
+import type { LinkMessage } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { HeartbeatTable, ONE_ROW } from '../transport/heartbeat-table.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
@@ -29,6 +30,8 @@ export class NodeDriver {
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
   #openLayerLinks: LayerLinks | undefined;
+  /** Broadcasts have links of their own, so that maps and requests do not queue behind them. */
+  #broadcastLinks: LayerLinks | undefined;
   #leases: LeaseProbes | undefined;
   /**
    * Enables the watch connection, which detects the crash of another member (see CrashWatch). Set it in environments
@@ -149,7 +152,7 @@ export class NodeDriver {
       world.send(transmit.to, transmit.bytes);
     world.flush();
     for (let request = engine.pollStream(true); request; request = engine.pollStream(true)) {
-      if (request.link) this.#layerLinks.send(request, request.link);
+      if (request.link) this.#linksFor(request.link).send(request, request.link);
       else new OpenedStream(request, this.#streams);
     }
     if (this.watchesForCrashes) this.#followWatchTarget();
@@ -168,6 +171,7 @@ export class NodeDriver {
     this.#openStreams?.stop();
     this.#links?.stop();
     this.#openLayerLinks?.stop();
+    this.#broadcastLinks?.stop();
     this.#leases?.stop();
     this.#watch?.stop();
     this.#stopHeartbeats?.();
@@ -178,6 +182,13 @@ export class NodeDriver {
     if (target === this.#watch?.target) return;
     this.#watch?.close();
     this.#watch = target && new CrashWatch(target, this.#streams);
+  }
+
+  #linksFor({ tail }: LinkMessage): LayerLinks {
+    // Only broadcasts pass their data as a tail.
+    if (!tail) return this.#layerLinks;
+    this.#broadcastLinks ??= new LayerLinks(this.#streams);
+    return this.#broadcastLinks;
   }
 
   get #layerLinks(): LayerLinks {

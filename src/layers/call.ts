@@ -2,10 +2,8 @@ import type { AveragingCommands } from './averaging/averaging.ts';
 import type { BroadcastCommands } from './broadcast/index.ts';
 import type { CoordinatesCommands } from './coordinates/coordinates.ts';
 import type { LeavesCommands } from './leaves/index.ts';
-import type { MapsCommands } from './maps.ts';
 import type { MessagesCommands } from './messages/messages.ts';
 import type { ReportsCommands } from './reports/reports.ts';
-import type { TopicsCommands } from './topics/index.ts';
 import type { ZonesCommands } from './zones/index.ts';
 
 interface LayerCommands {
@@ -13,10 +11,9 @@ interface LayerCommands {
   broadcast: BroadcastCommands;
   coordinates: CoordinatesCommands;
   leaves: LeavesCommands;
-  maps: MapsCommands;
   messages: MessagesCommands;
   reports: ReportsCommands;
-  topics: TopicsCommands;
+  topics: BroadcastCommands;
   zones: ZonesCommands;
 }
 

@@ -1,7 +1,6 @@
 import type { LayerSetup } from '../protocol/layer.ts';
 import { averaging } from './averaging/averaging.ts';
 import { broadcast } from './broadcast/index.ts';
-import type { ProgramQueue } from './broadcast/receiver.ts';
 import { coordinates } from './coordinates/coordinates.ts';
 import { leaves } from './leaves/index.ts';
 import { links } from './links.ts';
@@ -28,18 +27,16 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
 /**
  * Returns the layers of a node. The first argument gives the layer `messages` access to the keyring, so that other
  * members can rotate its keys. A member with a zone also gets the layer `zones`. `secret` holds random bytes for the
- * cookies of the layer `leaves`. `queue` is where events wait for the program.
+ * cookies of the layer `leaves`.
  */
 export function layersOf(
   { keyring, verifyIncoming, verifyOutgoing }: KeyAccess,
   hasZone: boolean,
   secret?: Uint8Array,
-  queue?: ProgramQueue,
 ): readonly LayerSetup[] {
   const access: KeyAccess = { keyring, verifyIncoming, verifyOutgoing };
   const layers = OWN_LAYERS.map((layer) => {
     if (layer.kind === messages) return { ...layer, options: access };
-    if (layer.kind === broadcast || layer.kind === topics) return { ...layer, options: queue };
     return layer.kind === leaves && secret ? { ...layer, options: { secret } } : layer;
   });
   return hasZone ? [...layers, { kind: zones }] : layers;

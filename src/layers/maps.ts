@@ -1,22 +1,23 @@
-import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
+import type { BuiltInKind, BuiltInPort } from '../protocol/built-in.ts';
+import type { Layer, MemberRef } from '../protocol/layer.ts';
 import { MAPS_BIT } from '../wire/constants.ts';
 import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
-import type { AnyCommand, Command } from './command.ts';
 
-/** Argument of the command `send`. */
 export interface MapUnicast {
   /** The receiver's name. '' means that `data` is a control message for the local maps layer itself. */
   readonly to: string;
-  readonly data: Uint8Array;
+  readonly bytes: Uint8Array;
   readonly isReliable: boolean;
   /** True when the message is already compressed, so that compressing it again would only take time. */
   readonly isDense: boolean;
+  /** Unless 0, the result is reported under this id. */
+  readonly id: number;
 }
 
-export interface MapsCommands {
-  open: { args: undefined; answer: undefined };
-  send: { args: MapUnicast; answer: undefined };
-}
+/** What the maps of a node tell their engine. `open` announces that there is a map. */
+export type MapCommand = { readonly kind: 'open'; readonly id: number } | ({ readonly kind: 'send' } & MapUnicast);
+
+const MESSAGE = { kind: 'mapMessage' } as const;
 
 /**
  * Carries the messages between the replicated maps of the members. The maps themselves are in the application's thread,
@@ -25,7 +26,7 @@ export interface MapsCommands {
  * Members are divided into groups called slices, and each slice has a leader that forwards new records to the rest. A
  * leader does that in this layer, on the engine's thread, so that a blocked program does not delay other members.
  */
-export const maps: LayerKind<undefined> = {
+export const maps: BuiltInKind<Maps> = {
   id: 1,
   name: 'maps',
   abilities: MAPS_BIT,
@@ -34,13 +35,13 @@ export const maps: LayerKind<undefined> = {
   create: (port) => new Maps(port),
 };
 
-class Maps implements Layer {
-  readonly #port: LayerPort;
+export class Maps implements Layer {
+  readonly #port: BuiltInPort;
   #isOpen = false;
   /** The ids of the open maps. */
   readonly #ids = new Set<number>();
 
-  constructor(port: LayerPort) {
+  constructor(port: BuiltInPort) {
     this.#port = port;
   }
 
@@ -49,38 +50,38 @@ class Maps implements Layer {
       if (body[2] === 1) this.#port.sendOnSlices(undefined, withHops(body, 0));
       if (!this.#ids.has(mapIdAt(body, 3))) return;
     }
-    if (this.#isOpen) this.#port.emit(body, from);
+    if (this.#isOpen) this.#port.report(MESSAGE, from.name, body);
   }
 
   checksumDiffers(id: number, member: MemberRef | undefined): void {
-    this.#port.emit(Uint8Array.of(0, NOTE.differs, ...wordBytes(id)), member);
+    this.#port.report(MESSAGE, member?.name, Uint8Array.of(0, NOTE.differs, ...wordBytes(id)));
   }
 
-  command(_: number, ...call: AnyCommand): void {
-    const [name, args, answer] = call as Command<MapsCommands>;
-    if (name === 'open') {
+  run(command: MapCommand): void {
+    if (command.kind === 'open') {
       this.#isOpen = true;
-      answer(undefined);
-      return;
-    }
-    const { to, data, isReliable, isDense } = args;
-    if (to === '') {
-      this.#takeNote(data);
-      answer(undefined);
-      return;
-    }
+      this.#reportSent(command.id, true);
+    } else if (command.to === '') this.#takeNote(command.bytes);
+    else this.#send(command);
+  }
+
+  #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {
     const member = this.#port.find(to);
     // The member may have left in the meantime. That does no harm, because the next anti-entropy exchange uses another
     // member.
-    if (member === undefined) answer(new Error('not a member'));
+    if (member === undefined) this.#reportSent(id, false);
     else {
-      if (!this.#port.has(member)) this.#port.emit(Uint8Array.of(0, NOTE.noLayer), member);
-      this.#port.send(member, data, {
+      if (!this.#port.has(member)) this.#port.report(MESSAGE, to, Uint8Array.of(0, NOTE.noLayer));
+      this.#port.send(member, bytes, {
         isReliable,
         isDense,
-        done: (problem) => answer(problem === undefined ? undefined : new Error(problem)),
+        done: (problem) => this.#reportSent(id, problem === undefined),
       });
     }
+  }
+
+  #reportSent(id: number, isWritten: boolean): void {
+    if (id !== 0) this.#port.report({ kind: 'mapSent', id, isWritten });
   }
 
   #takeNote(note: Uint8Array): void {

@@ -3,7 +3,7 @@ import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
 import type { RoundRobin } from './detector/round-robin.ts';
-import type { Layers } from './layer-runner/layers.ts';
+import type { LayerStep, Layers } from './layer-runner/layers.ts';
 import { type Cause, causeOf } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
@@ -144,14 +144,19 @@ export class Commands {
         this.#parts.layers.written(this.#context.timers.nowMs, slot, () => finish(undefined));
       else finish(problem);
     };
-    this.#parts.unicast.send(nowMs, type, address, slot, wrapped ?? payload, { isReliable: reliable, done, wrapping });
+    this.#parts.unicast.send(nowMs, type, address, slot, wrapped ?? payload, {
+      isReliable: reliable,
+      isRefusable: true,
+      done,
+      wrapping,
+    });
     this.#lastRequest = request;
     return request;
   }
 
-  layer(nowMs: number, layer: string, name: string, args: unknown): number {
+  layer(nowMs: number, layer: string, step: LayerStep): number {
     const request = this.#lastRequest + 1;
-    this.#parts.layers.command(nowMs, layer, name, args, (value) => {
+    this.#parts.layers.command(nowMs, layer, step, (value) => {
       const problem = value instanceof Error ? value.message : undefined;
       this.#context.emit({
         type: 'done',

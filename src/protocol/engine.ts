@@ -22,8 +22,11 @@ import type {
   WantedState,
   WatchTarget,
 } from './base/types.ts';
+import type { BuiltInKind, ProgramQueue } from './built-in.ts';
 import { PAUSE_ALLOWANCES_MS } from './detector/timing.ts';
 import { fireTimer } from './fire-timer.ts';
+import type { Layer } from './layer.ts';
+import { type LayerStep, namedCommand } from './layer-runner/layers.ts';
 import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
 import type { StateDraft } from './sync/state-draft.ts';
@@ -32,6 +35,9 @@ import type { Suspicion } from './table/suspicion.ts';
 import type { SuspicionRecord } from './table/suspicion-log.ts';
 
 const NO_BYTES = new Uint8Array(0);
+/** When a timer is this late, ms, the broadcasts in the sockets may be older than a program may get them. */
+const LONG_PAUSE_MS = 4000;
+const LONG_PAUSE_SWIM_MS = 10_000;
 
 /**
  * One member of a cluster as a state machine: SWIM with Lifeguard on memberlist's wire
@@ -329,7 +335,18 @@ export class GossipEngine {
   /** Calls a command of a layer. The result contains its answer as `value`. Throws ERR_LAYER_UNKNOWN. */
   commandLayer(nowMs: number, layer: string, name: string, args?: unknown): number {
     this.#advance(nowMs);
-    return this.#parts.commands.layer(nowMs, layer, name, args);
+    return this.#parts.commands.layer(nowMs, layer, namedCommand(nowMs, layer, name, args));
+  }
+
+  /** @internal Like commandLayer(), but calls a built-in layer's own methods. */
+  callBuiltIn<L extends Layer>(nowMs: number, kind: BuiltInKind<L, never>, step: LayerStep<L>): number {
+    this.#advance(nowMs);
+    return this.#parts.commands.layer(nowMs, kind.name, step as LayerStep);
+  }
+
+  /** @internal Makes the engine refuse the messages for which this queue has no space. */
+  useQueue(queue: ProgramQueue): void {
+    this.#parts.context.host.queue = queue;
   }
 
   /**
@@ -588,12 +605,19 @@ export class GossipEngine {
     ring.heartbeats.offload?.offerAck(ext === 0 ? NO_BYTES : responder.standingAck(timers.nowMs));
   }
 
+  /** A member that the others still wait for keeps its broadcasts, for as long as they remember them. */
+  get #longPauseMs(): number {
+    return this.#parts.self.isFast ? Math.max(LONG_PAUSE_MS, this.pauseAllowanceMs) : LONG_PAUSE_SWIM_MS;
+  }
+
   #advance(nowMs: number): void {
     const { timers } = this.#parts;
     // Build the error text only on failure, because this check runs several times per packet.
     if (nowMs < timers.nowMs) assert(false, `time never goes back: ${nowMs} after ${timers.nowMs}`);
     assert(this.#hasStarted, 'start() comes first');
+    const wasPaused = nowMs - timers.nowMs >= LONG_PAUSE_MS && nowMs - (timers.nextMs() ?? nowMs) >= this.#longPauseMs;
     timers.nowMs = nowMs;
+    if (wasPaused) this.#parts.layers.onResumed(nowMs);
     this.#parts.inbox.catchUp(nowMs);
   }
 }

@@ -5,7 +5,7 @@ import type { Address } from '../util/address.ts';
  * from a program. It runs in the engine's thread and is driven like the engine: no clock, no sockets, no Math.random
  * (docs/layers.md).
  *
- * Layers import only this file, `wire` and `util`. The engine does not know any layer by name.
+ * Layers import only this file, built-in.ts, `wire` and `util`. The engine does not know any layer by name.
  */
 export interface Layer {
   /**
@@ -154,6 +154,8 @@ export interface SendOptions {
   readonly isDense?: boolean | undefined;
   /** @internal For a reliable message: the rest of its body, which is not copied. Do not change it afterwards. */
   readonly tail?: Uint8Array | undefined;
+  /** @internal The receiver may refuse this reliable message. It then needs its own stream, to carry that answer. */
+  readonly isRefusable?: boolean | undefined;
   /** Do not add membership updates to the packet. Default false. */
   readonly isBare?: boolean | undefined;
   /** Called with the result. `problem` is undefined when the message was written. */
@@ -338,7 +340,7 @@ export interface LayerPort {
   refuse(): void;
   /**
    * Passes an event to the program. `from` is the member that caused it. The event is dropped if too many messages or
-   * bytes already wait for the program (EVENT_LIMITS in cluster/bridge/event-outbox.ts).
+   * bytes already wait for the program (docs/limits.md).
    */
   emit(body: Uint8Array, from?: MemberRef): void;
 }

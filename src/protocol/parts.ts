@@ -105,6 +105,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   });
   const context: Context = {
     config,
+    host: { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY },
     kernels,
     members,
     self,

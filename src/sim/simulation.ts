@@ -5,6 +5,7 @@ import { Rejoiner } from '../driver/rejoiner.ts';
 import type { Seeds } from '../driver/seed-watch.ts';
 import { preloadMembers } from '../kernels/arenas/preload-members.ts';
 import { TABLE } from '../kernels/layout.ts';
+import { isBatchEvent, splitBatch } from '../protocol/base/events.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { MapOptions } from '../state/map-options.ts';
@@ -139,6 +140,7 @@ export class Simulation {
       onTurnEnd: (node) => {
         node.cpu?.charge(COST_US.turn);
         this.#agreement.update(node);
+        node.link?.onTurnEnd();
       },
     };
   }
@@ -483,10 +485,13 @@ export class Simulation {
 
   #onEvent(node: SimNode, event: GossipEvent): void {
     node.maps?.onEvent(event);
-    if (event.type === 'revised') return;
+    (node.link ?? node.rejoiner).onEvent(event);
+    if (isBatchEvent(event)) for (const one of splitBatch(event)) this.#record(node, one);
+    else if (event.type !== 'revised') this.#record(node, event);
+  }
+
+  #record(node: SimNode, event: GossipEvent): void {
     node.addEvent(event);
-    node.link?.onEvent(event);
-    node.rejoiner.onEvent(event);
     const { nowMs } = this;
     for (const checker of this.#eventCheckers) checker.event(node, event, nowMs);
     const { trace } = this.#options;

@@ -1,3 +1,4 @@
+import { textOf } from '../util/bytes.ts';
 import { MESSAGE, REJECT } from './constants.ts';
 import { FIELDS, nextField } from './fields.ts';
 import type { Accusation, Ack, Alive, IndirectPing, NodeState, Ping, PushPullHeader } from './messages.ts';
@@ -259,4 +260,11 @@ function text(reader: MsgpackReader): Uint8Array {
 
 function bytesOrNull(reader: MsgpackReader): Uint8Array | null {
   return reader.readBytes() && !reader.wasNil ? reader.content() : null;
+}
+
+/** The text of the error message with which the other side has answered a stream; undefined for any other answer. */
+export function remoteErrorOf(answer: Uint8Array): string | undefined {
+  if (answer[0] !== MESSAGE.error) return undefined;
+  const decoded = decodeMessage(answer);
+  return typeof decoded === 'object' && decoded.type === 'error' ? textOf(decoded.text) : 'unreadable';
 }

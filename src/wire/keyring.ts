@@ -55,6 +55,16 @@ export class Keyring {
     return () => this.#listeners.delete(listener);
   }
 
+  /** @internal Calls the listener with each key that is removed. Returns a function to remove the listener. */
+  onRemoval(listener: (key: Uint8Array) => void): () => void {
+    let before = this.#keys;
+    return this.onChange(() => {
+      const removed = before.filter((key) => !this.#keys.includes(key));
+      before = this.#keys;
+      for (const key of removed) listener(key);
+    });
+  }
+
   /**
    * @internal
    * @deprecated Use onChange().

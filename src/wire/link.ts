@@ -165,6 +165,8 @@ export class RecordReader {
   #filled = 0;
   /** Set when `onRecord` has stopped the reading by returning 'last': the rest of the chunk after that record. */
   unread: Uint8Array | undefined;
+  /** Keys that have left the keyring, and may have encrypted records that are still on their way. */
+  formerKeys: readonly Uint8Array[] = [];
   #sequence = 0;
   #problem: number = REJECT.none;
 
@@ -216,7 +218,8 @@ export class RecordReader {
     const body = this.#body ?? piece;
     this.#body = undefined;
     this.#bodyBytes = -1;
-    const keys = this.#keys.keyring?.keys ?? [];
+    const current = this.#keys.keyring?.keys ?? [];
+    const keys = this.formerKeys.length > 0 ? [...current, ...this.formerKeys] : current;
     const flags = this.#head.getUint8(0);
     const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
     if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;

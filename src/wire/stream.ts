@@ -159,6 +159,8 @@ const PHASE = { label: 0, type: 1, frame: 2, compressed: 3, body: 4 } as const;
 export class StreamReader {
   readonly #streamEnvelope: StreamEnvelope;
   readonly #acceptor: boolean;
+  /** The keys at the start of the stream. One of them may be removed while the message is on its way. */
+  readonly #firstKeys: readonly Uint8Array[];
   readonly #limits: StreamLimits;
   #phase: number;
   #bytes = NONE;
@@ -175,6 +177,7 @@ export class StreamReader {
   constructor(streamEnvelope: StreamEnvelope, acceptor: boolean, limits: StreamLimits = STREAM_LIMITS) {
     this.#streamEnvelope = streamEnvelope;
     this.#acceptor = acceptor;
+    this.#firstKeys = this.#streamEnvelope.options.keyring?.keys ?? [];
     this.#limits = limits;
     this.#phase = acceptor ? PHASE.label : PHASE.type;
   }
@@ -319,7 +322,11 @@ export class StreamReader {
     }
     const { keyring, label } = this.#streamEnvelope.options;
     const aad = concatBytes([this.#bytes.subarray(this.#at, bodyAt), label]);
-    this.#frame = { pieces: new Pieces(length), keys: keyring?.keys ?? [], aad };
+    this.#frame = {
+      pieces: new Pieces(length),
+      keys: [...new Set([...(keyring?.keys ?? []), ...this.#firstKeys])],
+      aad,
+    };
     const rest = this.#bytes.subarray(bodyAt, this.#end);
     this.#bytes = NONE;
     return this.#collect(this.#frame, rest);

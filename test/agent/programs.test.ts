@@ -12,6 +12,7 @@ import { TopicCounters } from '../../src/cluster/features/topic-counters.ts';
 import { metricsText } from '../../src/metrics/index.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
 import { Simulation } from '../../src/sim/index.ts';
+import { TopicIndex } from '../../src/topics/topic-index.ts';
 import { readText } from '../helpers/files.ts';
 import { collectWarnings } from '../shards/warnings.ts';
 
@@ -71,7 +72,7 @@ test('among 100,000 topics a late busy one is listed, and the report fits into a
     if (i >= 50_000 && i % 100 === 0) counters.sent('busy');
   }
   counters.gap('busy');
-  const topics = counters.stats(new Map());
+  const topics = counters.stats(new TopicIndex());
   expect(topics).toHaveLength(51);
   expect(topics.slice(0, 2)).toMatchObject([
     { topic: '', received: 100_000, sent: 500, gaps: 1 },

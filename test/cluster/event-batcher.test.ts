@@ -3,17 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { EventBatcher } from '../../src/cluster/events/event-batcher.ts';
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+const CLOCK = { wallMs: Date.now, soon: setImmediate };
 const ignore = (): void => {};
 
 /** Slices with a clock that stands still, so that only the number of events ends a turn. */
 function sliced(isHeld = false): { slices: EventBatcher<number>; seen: number[] } {
   const seen: number[] = [];
   return {
-    slices: new EventBatcher(
-      (event) => void seen.push(event),
-      isHeld,
-      () => 0,
-    ),
+    slices: new EventBatcher((event) => void seen.push(event), isHeld, { ...CLOCK, wallMs: () => 0 }),
     seen,
   };
 }
@@ -51,7 +48,7 @@ describe('delivery of events in slices', () => {
         nowMs += 0.4;
       },
       false,
-      () => nowMs,
+      { ...CLOCK, wallMs: () => nowMs },
     );
     slices.push(numbers(100), ignore);
     expect(count).toBe(3);
@@ -68,10 +65,14 @@ describe('delivery of events in slices', () => {
 
   it('events after a listener that throws are still delivered', async () => {
     const seen: number[] = [];
-    const slices = new EventBatcher<number>((event) => {
-      if (event === 1) throw new Error('from the program');
-      seen.push(event);
-    }, false);
+    const slices = new EventBatcher<number>(
+      (event) => {
+        if (event === 1) throw new Error('from the program');
+        seen.push(event);
+      },
+      false,
+      CLOCK,
+    );
     expect(() => slices.push([0, 1, 2], ignore)).toThrow('from the program');
     await slices.drained();
     expect(seen).toEqual([0, 2]);
@@ -79,10 +80,14 @@ describe('delivery of events in slices', () => {
 
   it('events that a listener causes are delivered in order', async () => {
     const seen: number[] = [];
-    const slices: EventBatcher<number> = new EventBatcher<number>((event) => {
-      seen.push(event);
-      if (event === 0) slices.push([2], ignore);
-    }, false);
+    const slices: EventBatcher<number> = new EventBatcher<number>(
+      (event) => {
+        seen.push(event);
+        if (event === 0) slices.push([2], ignore);
+      },
+      false,
+      CLOCK,
+    );
     slices.push([0, 1], ignore);
     await slices.drained();
     expect(seen).toEqual([0, 1, 2]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
-import { MergedEvents } from '../../src/cluster/bridge/merge-events.ts';
+import { EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
+import { MergedEvents } from '../../src/cluster/runtime/merge-events.ts';
 import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
 import { EventBuffer } from '../../src/util/event-buffer.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
@@ -35,7 +35,13 @@ function about(type: 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' 
 }
 
 const told = (events: readonly GossipEvent[]): string[] =>
-  events.map((event) => ('member' in event ? `${event.type} ${event.member.name}` : event.type));
+  events.map((event) =>
+    'member' in event
+      ? `${event.type} ${event.member.name}`
+      : event.feature
+        ? `${event.feature.zone} ${event.feature.isLost ? 'lost' : 'back'}`
+        : event.type,
+  );
 
 /** An outbox whose program takes a batch only when the test allows it. */
 function blocked(limits: Partial<ConstructorParameters<typeof EventOutbox>[1]> = {}) {
@@ -174,13 +180,18 @@ describe('merged events about members', () => {
     ]);
   });
 
-  it('merging keeps other events and the order of the last change of each member', () => {
-    expect(merged(about('join', 'x'), message(1), about('join', 'y'), about('update', 'x'), message(1))).toEqual([
-      'message',
-      'join y',
-      'join x',
-      'message',
-    ]);
+  it('merging keeps the latest state of each zone, and the order of the last change of each member', () => {
+    const zone = (name, isLost) => ({ type: 'layer', feature: { kind: 'zone', zone: name, isLost } });
+    expect(
+      merged(
+        about('join', 'x'),
+        zone('a', true),
+        zone('b', true),
+        about('join', 'y'),
+        about('update', 'x'),
+        zone('a', false),
+      ),
+    ).toEqual(['b lost', 'join y', 'join x', 'a back']);
   });
 });
 

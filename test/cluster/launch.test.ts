@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { runNode } from '../../scripts/run.mjs';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
-import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
+import { noteStart } from '../../src/cluster/start/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { workerOptions } from '../../src/util/node-options.ts';
 import { startNode } from '../helpers/clusters.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { FromWorker } from '../../src/cluster/bridge/bridge.ts';
-import { Poster } from '../../src/cluster/bridge/poster.ts';
+import { Poster } from '../../src/cluster/runtime/poster.ts';
 import { COPIED_BYTES_MAX } from '../../src/util/bytes.ts';
 import { copiedBy } from '../helpers/copies.ts';
 

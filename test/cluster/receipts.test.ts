@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
 import { RECEIPTS_BYTES, Receipts } from '../../src/cluster/bridge/receipts.ts';
+import { EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
 
 /** An outbox wired as on the engine's thread, and a program that takes a batch when it is told to. */
 function threads() {

@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { RuntimeSink } from '../../src/cluster/bridge/bridge.ts';
+import { atNextTurn } from '../../src/cluster/bridge/system-clock.ts';
 import { streamTimeoutMs } from '../../src/cluster/input/engine-options.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import type { ClusterOptions } from '../../src/cluster/options.ts';
@@ -109,7 +110,7 @@ describe('the host of an engine', () => {
     const target = transport.sentTo[0] as string;
     transport.sentTo.length = 0;
     transport.handlers?.unreachable?.(parseAddress(target));
-    vi.advanceTimersByTime(0);
+    await new Promise(atNextTurn);
     expect(transport.sentTo).toEqual([target === '127.0.0.2:7946' ? '127.0.0.3:7946' : '127.0.0.2:7946']);
   });
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { EVENT_LIMITS } from '../../src/cluster/bridge/event-outbox.ts';
+import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
 import { startNodes } from '../helpers/clusters.ts';
 import { Program } from '../helpers/program.ts';
 

@@ -1,6 +1,5 @@
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Rule } from '../../src/sim/network/network.ts';
-import { textOf } from '../../src/util/bytes.ts';
 
 const ZONE_NAMES = ['paris', 'rome', 'oslo', 'bern', 'wien'];
 
@@ -55,7 +54,7 @@ export function zonedCluster({
     name: 'zones',
     event: ({ name }, event) => {
       if (event.type !== 'layer' || event.layer !== 'zones') return;
-      const text = `${event.payload[0] === 0 ? 'lost' : 'back'} ${textOf(event.payload.subarray(1))}`;
+      const text = `${event.feature.isLost ? 'lost' : 'back'} ${event.feature.zone}`;
       zoneEvents.set(name, [...(zoneEvents.get(name) ?? []), text]);
     },
   });

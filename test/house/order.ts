@@ -1,5 +1,5 @@
-// The order of the folders of src/protocol.
-import { importsOf, resolvePath } from './rules.ts';
+// The order of the folders of src/protocol, and the threads of those of src/cluster.
+import { importsOf, resolvePath, roomOf } from './rules.ts';
 
 /** A folder may import only those before it. The files at the top wire them together. */
 const PROTOCOL_FOLDERS = [
@@ -18,7 +18,7 @@ const PROTOCOL_FOLDERS = [
 
 function rankOf(path: string): number {
   const [, , folder, file] = path.split('/');
-  if (path === 'src/protocol/layer.ts') return -1;
+  if (roomOf(path) === 'protocol/port') return -1;
   return file === undefined ? PROTOCOL_FOLDERS.length : PROTOCOL_FOLDERS.indexOf(folder as string);
 }
 
@@ -30,9 +30,23 @@ function targetsOf(path: string, text: string): string[] {
 
 /** Imports of a file of src/protocol that point upwards. */
 export function orderComplaints(path: string, text: string): string[] {
-  if (!path.startsWith('src/protocol/') || path === 'src/protocol/layer.ts') return [];
+  if (!path.startsWith('src/protocol/') || roomOf(path) === 'protocol/port') return [];
   if (rankOf(path) < 0) return [`${path}: its folder is not in test/house/order.ts`];
   return targetsOf(path, text)
     .filter((target) => target.startsWith('src/protocol/') && rankOf(target) > rankOf(path))
+    .map((target) => `${path} must not import ${target}`);
+}
+
+const ENGINE_THREAD = /^src\/cluster\/runtime\//;
+const PROGRAM_THREAD = /^src\/cluster\/(?:cluster\.ts|(?:features|events|start|leaf)\/)/;
+/** It runs the engine on the program's thread. */
+const INLINE_BRIDGE = 'src/cluster/start/inline-bridge.ts';
+
+/** Imports of code that runs on the other thread. The remaining folders of src/cluster serve both. */
+export function threadComplaints(path: string, text: string): string[] {
+  const foreign = ENGINE_THREAD.test(path) ? PROGRAM_THREAD : ENGINE_THREAD;
+  if (!/^src\/cluster\/(?:cluster\.ts|.*\/)/.test(path) || path === INLINE_BRIDGE) return [];
+  return targetsOf(path, text.replace(/^(?:import|export) type [^;]*;/gm, ''))
+    .filter((target) => foreign.test(target))
     .map((target) => `${path} must not import ${target}`);
 }

@@ -14,7 +14,7 @@ export function roomOf(path: string): string {
     .replace(/\.tsx?$/, '')
     .split('/');
   if (parts.length === 1) return 'root';
-  if (parts[0] === 'protocol' && parts[1] === 'layer') return 'protocol/port';
+  if (parts[0] === 'protocol' && (parts[1] === 'layer' || parts[1] === 'built-in')) return 'protocol/port';
   if (parts[0] === 'calls' && parts[1] === 'link-port') return 'calls/port';
   if (parts[0] === 'transport' && TRANSPORT_PORTS.includes(parts[1] as string)) return 'transport/port';
   if (parts[0] === 'wire' && parts[1] === 'constants') return 'wire/constants';
@@ -78,6 +78,8 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   calls: { rooms: ['util', 'calls/port'], modules: [] },
   // Like the registry, it knows the cluster only as an interface.
   shards: { rooms: ['util', 'calls'], modules: [] },
+  // Routes publish() over links, on the application's thread.
+  topics: { rooms: ['util', 'calls', 'calls/port'], modules: [] },
   transport: {
     rooms: [...PORT, 'kernels/native', 'transport/port'],
     modules: ['node:dgram', 'node:net', 'node:stream'],
@@ -95,6 +97,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       'registry',
       'calls',
       'shards',
+      'topics',
       'driver',
       'transport',
       ...IO_PORTS,

@@ -1,6 +1,6 @@
 // Broadcasts of one turn travel as a batch, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
+import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
 import { idOf } from '../../src/layers/broadcast/id.ts';
 import { encodeMessage, parse } from '../../src/layers/broadcast/message.ts';
 import type { Simulation } from '../../src/sim/index.ts';
@@ -147,8 +147,8 @@ describe('a member that reads no batches', () => {
     const stop = sim.rule(({ kind, lengthBytes }) =>
       kind === 'stream' && lengthBytes > 60_000 ? { delayMs: 2000 } : undefined,
     );
-    // The parts of the first fill the window.
-    const calls = [' '.repeat(300_000), ...texts(20, 100)].map((text) => sim.cluster('n0').broadcast(text));
+    // The first three fill the window.
+    const calls = [...texts(3, 65_000), ...texts(100, 100)].map((text) => sim.cluster('n0').broadcast(text));
     await sim.runAsync(10);
     sim.addNode('old', { lacks: ['links'] });
     await sim.cluster('old').join(['n0']);
@@ -157,7 +157,7 @@ describe('a member that reads no batches', () => {
     await sim.runAsync(5000);
     for (const name of ['n1', 'old']) {
       const short = sim.node(name).messages();
-      expect(short.filter(({ length }) => length === 100).sort()).toEqual(texts(20, 100).sort());
+      expect(short.filter(({ length }) => length === 100).sort()).toEqual(texts(100, 100).sort());
     }
   });
 });

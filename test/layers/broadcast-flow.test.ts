@@ -1,10 +1,9 @@
 // @module-tag slow
 // Flow control of broadcasts, and what their reports mean, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
+import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
 import { BACKLOG_MAX, Backlog } from '../../src/layers/broadcast/backlog.ts';
 import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
-import { layersOf } from '../../src/layers/index.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { oneWay, type Simulation } from '../../src/sim/index.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
@@ -154,7 +153,7 @@ it('a question to all waits for a slow program at every member', async () => {
 it("delivered does not count a member whose engine drops the message because its program's queue is full", async () => {
   const sim = together(1);
   const outbox = new EventOutbox(() => {}, { ...EVENT_LIMITS, messages: 2 });
-  sim.addNode('slow', { tuning: { layers: layersOf({}, false, undefined, outbox) } });
+  sim.addNode('slow').engine.useQueue(outbox);
   sim.joinAll();
   const reports = [];
   for (const length of [10, 10, 10, 100_000]) reports.push(await sim.cluster('n0').broadcast(noise(length)));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { maps } from '../../src/layers/maps.ts';
 import { type Address, parseIp } from '../../src/util/address.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
@@ -118,7 +119,7 @@ describe('state of a map on a stream in the name of a member', () => {
     const keyring = keys && Keyring.create([], keys[0] as Uint8Array);
     const [, b] = ['a', 'b'].map((name) => group.add(name, { keyring })) as [TestNode, TestNode];
     group.joinAll();
-    group.act(b, (engine, now) => engine.commandLayer(now, 'maps', 'open'));
+    group.act(b, (engine, now) => engine.callBuiltIn(now, maps, (layer) => layer.run({ kind: 'open', id: 0 })));
     const send = (from: Address, said: string, name = 'a'): void =>
       void group.act(b, (engine, now) =>
         engine.handleStream(now, from, userStream(`\u0001${said}`, name, MESSAGE.layer)),

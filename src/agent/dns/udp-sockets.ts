@@ -1,8 +1,8 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
+import { interfaces } from '../../cluster/input/advertise.ts';
 import { isLinkLocal } from '../../cluster/input/resolve.ts';
-import { interfaces } from '../../cluster/runtime/advertise.ts';
 
 /** How often a server that listens on all addresses checks the machine for new addresses, ms. */
 const SCAN_MS = 1000;

@@ -1,6 +1,6 @@
-import type { MapDriver } from '../../driver/map-driver.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { Logger } from '../events/logger.ts';
+import type { MapPort } from '../features/map-port.ts';
 import type { RuntimeSettings } from '../options.ts';
 import type { Bridge, RuntimeSink } from './bridge.ts';
 
@@ -9,7 +9,9 @@ import type { Bridge, RuntimeSink } from './bridge.ts';
  * already.
  */
 export type ClusterSettings = Pick<RuntimeSettings, 'name' | 'keys' | 'label' | 'tuning'> &
-  Partial<Pick<RuntimeSettings, 'profile'>>;
+  Partial<Pick<RuntimeSettings, 'profile'>> & {
+    /** A smaller queue for publish(), which a trial can fill. */ readonly publishQueueBytes?: number | undefined;
+  };
 
 /** An engine that other code drives, for example a simulation. */
 export interface Attachment {
@@ -17,7 +19,7 @@ export interface Attachment {
   readonly clock: Clock;
   readonly logger?: Logger | undefined;
   readonly openBridge: (sink: RuntimeSink) => Bridge;
-  readonly driveMaps: () => MapDriver;
+  readonly openMaps: () => MapPort;
 }
 
 /**

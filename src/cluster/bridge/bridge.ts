@@ -2,6 +2,7 @@ import type { LeaseRequest } from '../../calls/lease-port.ts';
 import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import type { Handover } from '../../driver/links/handed-links.ts';
 import type { LayerCaller } from '../../layers/call.ts';
+import type { MapCommand } from '../../layers/maps.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LogLevel } from '../events/logger.ts';
@@ -30,8 +31,10 @@ export interface RuntimeCommands {
   send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
   /** Calls a command of a layer. */
   layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
-  /** Announces that this node has replicated maps. */
-  replicate: { args: []; answer: undefined };
+  /** Answers when the engine has finished all broadcasts of this member. */
+  broadcastsSent: { args: []; answer: undefined };
+  /** From now on, reports a gap for each change of membership after which a broadcast may have been missed. */
+  watchGaps: { args: []; answer: undefined };
   renewLeases: { args: [request: LeaseRequest]; answer: undefined };
   /** Pings a member. If `address` is given, the ping goes there, and `name` need not be a known member. */
   ping: { args: [name: string, address?: string]; answer: number };
@@ -78,7 +81,7 @@ export interface RuntimeHello {
 export interface RuntimeSink<Event = GossipEvent> {
   /**
    * Passes a batch of events to the program. Call `taken` when the program has received all these events. At most two
-   * batches are outstanding at a time.
+   * batches of each lane are outstanding at a time.
    */
   events(events: readonly Event[], taken: () => void): void;
   /**
@@ -110,6 +113,10 @@ export interface Bridge {
   ): Promise<RuntimeCommands[K]['answer']>;
   /** Commands for the links to other members. They have no answer. */
   drivePeerLinks(commands: readonly LinkCommand[]): void;
+  /** Commands of the replicated maps. Their results are events. */
+  driveMaps(commands: readonly MapCommand[]): void;
+  /** Calls `run` when the command `barrier` would answer. */
+  barrier(run: () => void): void;
   /** Calls `run` in the next iteration of the event loop. If this method is absent, the clock's soon() is used. */
   nextPass?(run: () => void): void;
   members(): readonly MemberInfo[];
@@ -137,6 +144,7 @@ export type ToWorker =
   | Uint8Array
   | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
+  | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
   | { readonly kind: 'found'; readonly id: number; readonly result: SourceResult }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };

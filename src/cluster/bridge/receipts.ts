@@ -1,5 +1,6 @@
 import { payloadBytes } from '../../protocol/base/events.ts';
 import type { RuntimeEvent } from './change-log.ts';
+import { LANE, type Lane } from './event-rules.ts';
 
 /**
  * Indexes into the shared Int32Array. TAKEN counts the event batches that the program has consumed. AWAITED is 1 while
@@ -7,8 +8,8 @@ import type { RuntimeEvent } from './change-log.ts';
  */
 const TAKEN = 0;
 const AWAITED = 1;
-/** The size of the shared memory of a Receipts: two Int32 values. */
-export const RECEIPTS_BYTES = 8;
+/** The size of the shared memory of all Receipts: two Int32 values for each lane. */
+export const RECEIPTS_BYTES = 8 * Object.keys(LANE).length;
 /**
  * From this payload size on, the program wakes the engine as soon as it has consumed the event. Until the engine learns
  * of that, the payload counts against EventOutbox's byte limit, and it would use up a noticeable part of it.
@@ -16,7 +17,7 @@ export const RECEIPTS_BYTES = 8;
 const PROMPT_FROM_BYTES = 16_384;
 
 /**
- * Tells the engine's thread how many batches of events the program has taken. The program normally just increments a
+ * Tells the engine's thread how many batches of one lane the program has taken. The program normally just increments a
  * counter in shared memory, because waking a thread costs more than delivering several events. Only when the engine is
  * waiting for that counter to change does the program also post a message to wake it.
  */
@@ -26,8 +27,8 @@ export class Receipts {
   readonly #untaken: { readonly taken: () => void; readonly isLarge: boolean }[] = [];
   #collected = 0;
 
-  constructor(memory: SharedArrayBuffer) {
-    this.#shared = new Int32Array(memory);
+  constructor(memory: SharedArrayBuffer, lane: Lane = LANE.state) {
+    this.#shared = new Int32Array(memory, 8 * lane, 2);
   }
 
   /** Called on the engine's thread for each posted batch. `taken` runs once the program has consumed that batch. */
@@ -62,4 +63,10 @@ export class Receipts {
   get #hasUncollected(): boolean {
     return Atomics.load(this.#shared, TAKEN) !== this.#collected;
   }
+}
+
+export type LaneReceipts = readonly [Receipts, Receipts, Receipts];
+
+export function receiptsByLane(memory: SharedArrayBuffer): LaneReceipts {
+  return [new Receipts(memory, LANE.state), new Receipts(memory, LANE.control), new Receipts(memory, LANE.program)];
 }

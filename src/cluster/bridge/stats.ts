@@ -7,7 +7,7 @@ import type { TransportStats } from '../../transport/transport.ts';
 import type { Latency } from '../../util/latency.ts';
 import type { TopicStats } from '../features/topic-counters.ts';
 import type { WarningStats } from '../features/warning-log.ts';
-import type { EventStats } from './event-outbox.ts';
+import type { EventStats } from '../runtime/event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */
 export interface ClusterStats {

@@ -23,7 +23,7 @@ export function systemClock(unref: boolean, hasRequests = true): Clock {
   return {
     now: () => performance.now(),
     wallMs: () => Date.now(),
-    soon: (run) => void outside(() => setImmediate(run)),
+    soon: (run) => void outside(() => realImmediate(run)),
     after: (ms, run) => {
       const timer = outside(() => setTimeout(run, ms));
       if (unref) timer.unref();

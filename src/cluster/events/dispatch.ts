@@ -1,11 +1,9 @@
 import type { EventEmitter } from 'node:events';
-import { decodeProgressEvent, decodeRequestEvent, decodeZoneEvent, type RequestEvent } from '../../layers/events.ts';
-import { decodeTopicEvent } from '../../layers/topics/frame.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { MapEvent } from '../../protocol/built-in.ts';
 import { formatAddress } from '../../util/address.ts';
-import { isDeathNotice, type RequestLayer } from '../features/requests.ts';
-import type { TopicCounters } from '../features/topic-counters.ts';
-import { Subscriptions } from '../features/topics.ts';
+import type { RequestEvent, RequestLayer } from '../features/requests.ts';
+import type { Subscriptions } from '../features/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
@@ -22,12 +20,13 @@ const SAME_ABSENCE_MS = 2000;
 
 /** The parts of a Cluster that get events before its program does. */
 export interface Receivers {
+  subscriptions(): Subscriptions;
   member(member: MemberInfo): void;
   revised(member: MemberInfo): void;
   zone(zone: string, isLost: boolean): void;
-  maps(from: string, data: Uint8Array): void;
-  leaves(request: RequestEvent): void;
-  request(layer: RequestLayer, from: string, request: RequestEvent): void;
+  maps(event: MapEvent, from: string, payload: Uint8Array): void;
+  leaves(id: number, body: Uint8Array): void;
+  request(layer: RequestLayer, from: string, request: RequestEvent, body: Uint8Array): void;
 }
 
 type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
@@ -35,7 +34,6 @@ type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {
   readonly streams = new EventStreams();
-  readonly subscriptions: Subscriptions;
   isReachable = true;
   readonly #cluster: Emitter;
   readonly #logger: Logger;
@@ -43,8 +41,7 @@ export class Dispatch {
   readonly #receivers: Receivers;
   #rejoinedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(cluster: Emitter, logger: Logger, now: () => number, topics: TopicCounters, receivers: Receivers) {
-    this.subscriptions = new Subscriptions(topics);
+  constructor(cluster: Emitter, logger: Logger, now: () => number, receivers: Receivers) {
     this.#cluster = cluster;
     this.#logger = logger;
     this.#now = now;
@@ -103,36 +100,45 @@ export class Dispatch {
     }
   }
 
-  #deliverOfLayer({ layer, from, payload: data }: LayerEvent): void {
+  #deliverOfLayer({ layer, from, payload, feature }: LayerEvent): void {
     const cluster = this.#cluster;
-    if (layer === 'broadcast') this.#deliverOfTree(layer, from, data);
-    else if (layer === 'topics') {
-      const { kind, body } = decodeTopicEvent(data);
-      if (kind === 'tree') this.#deliverOfTree(layer, from, body);
-      else this.subscriptions.deliver(from, kind, body);
-    } else if (layer === 'maps') this.#receivers.maps(from, data);
-    else if (layer === 'leaves') this.#receivers.leaves(decodeRequestEvent(data));
-    else if (layer === 'zones') {
-      const event = decodeZoneEvent(data);
-      this.#receivers.zone(event.zone, event.type === 'zoneUnreachable');
-      logZone(this.#logger, cluster.name, event);
-      this.streams.publish(cluster.name, event);
-      cluster.emit(event.type, event.zone);
-    } else if (layer === 'messages') {
-      const request = decodeRequestEvent(data);
-      if (isDeathNotice(request)) this.#rejoined();
-      else this.#receivers.request(layer, from, request);
-    } else {
-      const message = { layer, from, data };
+    if (!feature) {
+      const message = { layer, from, data: payload };
       this.streams.publish(cluster.name, { type: 'layer', message });
       cluster.emit('layer', message);
+      return;
     }
-  }
-
-  #deliverOfTree(layer: 'broadcast' | 'topics', from: string, data: Uint8Array): void {
-    const progress = decodeProgressEvent(data);
-    if (!progress) this.#receivers.request(layer, from, decodeRequestEvent(data));
-    else if (layer === 'broadcast') this.#cluster.emit('progress', { from, ...progress });
+    switch (feature.kind) {
+      case 'topic':
+        this.#receivers.subscriptions().deliver(from, feature.via, payload);
+        return;
+      case 'gap':
+        this.#receivers.subscriptions().deliverGap(feature.reason);
+        return;
+      case 'progress':
+        cluster.emit('progress', { from, done: feature.done, size: feature.size });
+        return;
+      case 'question':
+      case 'request':
+        this.#receivers.request(layer as RequestLayer, from, feature, payload);
+        return;
+      case 'leafRequest':
+        this.#receivers.leaves(feature.id, payload);
+        return;
+      case 'rejoined':
+        this.#rejoined();
+        return;
+      case 'zone': {
+        const event = { type: feature.isLost ? 'zoneUnreachable' : 'zoneReachable', zone: feature.zone } as const;
+        this.#receivers.zone(feature.zone, feature.isLost);
+        logZone(this.#logger, cluster.name, event);
+        this.streams.publish(cluster.name, event);
+        cluster.emit(event.type, event.zone);
+        return;
+      }
+      default:
+        this.#receivers.maps(feature, from, payload);
+    }
   }
 
   #rejoined(): void {

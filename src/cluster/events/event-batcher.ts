@@ -1,88 +1,118 @@
-import { outsideRequests } from '../bridge/system-clock.ts';
+import type { Clock } from '../../util/clock.ts';
+import { Fifo } from '../../util/fifo.ts';
+import { atNextTurn, outsideRequests } from '../bridge/system-clock.ts';
 
-/** In one turn of the event loop, delivery stops after SLICE_EVENTS events or after SLICE_MS, whichever comes first. */
+/** In one turn of the event loop, a lane delivers SLICE_EVENTS events or for SLICE_MS, whichever ends first. */
 const SLICE_EVENTS = 256;
 const SLICE_MS = 1;
 
 interface Batch<T> {
   readonly events: readonly T[];
   readonly taken: () => void;
+  /** The number of its events that were delivered. */
+  at: number;
 }
 
 /**
- * Delivers events in order, some per turn of the event loop. Ten thousand members may join at once, and this
- * must not block the program. Events that fit into one turn are delivered at once.
+ * Delivers the events of each lane in order, some per turn of the event loop. Ten thousand members may join at once,
+ * and this must not block the program. Lane 0 goes first. When it is empty, each other lane gets a slice of the turn.
+ *
+ * The queues need no limit of their own: each source has a window, which `taken` opens again.
  */
 export class EventBatcher<T> {
   readonly #deliver: (event: T) => void;
-  readonly #now: () => number;
-  readonly #batches: Batch<T>[] = [];
-  #at = 0;
+  readonly #clock: Pick<Clock, 'wallMs' | 'soon'>;
+  readonly #lanes: Fifo<Batch<T>>[] = [];
+  #current: Batch<T> | undefined;
+  #soon = (run: () => void): void => this.#clock.soon(run);
   #endMs = 0;
   #scheduled = false;
   #isHeld: boolean;
   readonly #waiting: (() => void)[] = [];
 
-  /** With `isHeld`, no event is delivered until release() is called. `now` returns the time in ms, on any clock. */
-  constructor(deliver: (event: T) => void, isHeld: boolean, now: () => number = () => performance.now()) {
+  /**
+   * With `isHeld`, no event is delivered until release() is called. Slices are timed by the wall clock, because it is
+   * read after each event and the monotonic clock is far slower.
+   */
+  constructor(deliver: (event: T) => void, isHeld: boolean, clock: Pick<Clock, 'wallMs' | 'soon'>) {
     this.#deliver = deliver;
     this.#isHeld = isHeld;
-    this.#now = now;
+    this.#clock = clock;
   }
 
-  /** `taken` is called when all these events were delivered, so that more can be sent. */
-  push(events: readonly T[], taken: () => void): void {
-    this.#batches.push({ events, taken });
-    if (!this.#scheduled && !this.#isHeld) outsideRequests(() => this.#turn());
+  /** Delivers at once the events that fit into this turn. `taken` is called when all of them were delivered. */
+  push(events: readonly T[], taken: () => void, lane = 0): void {
+    this.#add(events, taken, lane);
+    if (!this.#scheduled && !this.#isHeld) outsideRequests(this.#turn);
+  }
+
+  /** Like push(), for a caller that must not be interrupted by a listener. */
+  defer(events: readonly T[], taken: () => void, lane: number): void {
+    this.#add(events, taken, lane);
+    if (this.#scheduled || this.#isHeld) return;
+    this.#scheduled = true;
+    this.#soon(this.#turn);
   }
 
   release(): void {
     this.#isHeld = false;
-    if (!this.#scheduled) outsideRequests(() => this.#turn());
+    if (!this.#scheduled) outsideRequests(this.#turn);
+  }
+
+  /** Delivers the rest when the node has stopped. The clock of a simulated node has stopped with it. */
+  finish(): Promise<void> {
+    this.#soon = atNextTurn;
+    this.#isHeld = false;
+    outsideRequests(this.#turn);
+    return this.drained();
   }
 
   /** Resolves when everything pushed so far has been delivered. */
   drained(): Promise<void> {
-    if (this.#batches.length === 0) return Promise.resolve();
+    if (!this.#lanes.some(({ size }) => size > 0)) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  #turn(): void {
+  #add(events: readonly T[], taken: () => void, lane: number): void {
+    while (this.#lanes.length <= lane) this.#lanes.push(new Fifo());
+    this.#lanes[lane]?.push({ events, taken, at: 0 });
+  }
+
+  readonly #turn = (): void => {
     this.#scheduled = true;
-    this.#endMs = this.#now() + SLICE_MS;
     try {
-      for (let left = SLICE_EVENTS; left > 0 && this.#hasNext(); ) {
-        const slice = (this.#batches[0] as Batch<T>).events.slice(this.#at, this.#at + left);
-        left = slice.every(this.#deliverInTime) ? left - slice.length : 0;
+      for (const lane of this.#lanes) {
+        if (lane.size > 0) this.#deliverSlice(lane);
+        if (this.#lanes[0]?.size) break;
       }
     } finally {
       // This is in `finally`, so that the remaining events are delivered even when a listener has thrown.
-      if (this.#hasNext()) setImmediate(() => this.#turn());
+      if (this.#lanes.some(({ size }) => size > 0)) this.#soon(this.#turn);
       else {
         this.#scheduled = false;
         for (const resolve of this.#waiting.splice(0)) resolve();
       }
     }
+  };
+
+  #deliverSlice(lane: Fifo<Batch<T>>): void {
+    this.#endMs = this.#clock.wallMs() + SLICE_MS;
+    for (let left = SLICE_EVENTS, batch = lane.first; batch && left > 0; batch = lane.first) {
+      const slice = batch.events.slice(batch.at, batch.at + left);
+      this.#current = batch;
+      left = slice.every(this.#deliverInTime) ? left - slice.length : 0;
+      if (batch.at === batch.events.length) lane.shift()?.taken();
+    }
+    this.#current = undefined;
   }
 
   /**
-   * Delivers one event, and returns false when the turn's time is used up. #turn() passes it to Array.every() instead
-   * of having a loop body of its own. When a join brings a burst of events, V8 then has to optimise only this small
-   * function, and not all of #turn().
+   * Delivers one event, and returns false when the slice's time is used up. It is passed to Array.every() instead of
+   * being a loop body. When a join brings a burst of events, V8 then has to optimise only this small function.
    */
   readonly #deliverInTime = (event: T): boolean => {
-    this.#at++;
+    (this.#current as Batch<T>).at++;
     this.#deliver(event);
-    return this.#now() < this.#endMs;
+    return this.#clock.wallMs() < this.#endMs;
   };
-
-  /** Removes the fully delivered batches, and returns true if an event remains. It is at #at in the first batch. */
-  #hasNext(): boolean {
-    const batches = this.#batches;
-    while (batches.length > 0 && this.#at >= (batches[0] as Batch<T>).events.length) {
-      this.#at = 0;
-      batches.shift()?.taken();
-    }
-    return batches.length > 0;
-  }
 }

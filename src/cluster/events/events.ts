@@ -1,6 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import type { GossipEvent, MemberEventName } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
+import { ownBytes } from '../../util/bytes.ts';
 import type { EventNames } from '../input/mistakes.ts';
 import type { Member } from '../members/member.ts';
 import type { MemberHandle } from '../members/member-reader.ts';
@@ -49,8 +50,8 @@ export interface BroadcastProgress {
 export type LayerEvent = Extract<GossipEvent, { readonly type: 'layer' }>;
 
 export function messageOf(event: Extract<GossipEvent, { readonly type: 'message' }>): Message {
-  const { from, address, payload: data, via } = event;
-  return { from, address: formatAddress(address), data, via };
+  const { from, address, payload, via } = event;
+  return { from, address: formatAddress(address), data: ownBytes(payload), via };
 }
 
 /** Everything a cluster reports, by event name. */
@@ -71,8 +72,8 @@ export interface ClusterEventMap {
   /** A member left on purpose. It is also emitted for this node itself (`isSelf`) when leave() is called. */
   leave: [member: Member];
   /**
-   * This node was declared dead, after a pause or a partition, and is a member again. It has missed the broadcasts of
-   * that time, and others may have taken over its roles, so flush caches on this event.
+   * This node was declared dead, after a pause or a partition, and is a member again. Others may have taken over its
+   * roles. Only the smaller side of a partition gets it: use `onGap` of subscribe() to learn of missed messages.
    */
   rejoined: [];
   /** A message from send() or broadcast() without a topic. */

@@ -1,4 +1,3 @@
-import type { ZoneEvent } from '../../layers/events.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import type { RuntimeHello } from '../bridge/bridge.ts';
 import type { Member } from '../members/member.ts';
@@ -33,7 +32,11 @@ export function logConflict(logger: Logger, cluster: string, { member, other }: 
 }
 
 /** A zone can no longer be reached, or can be reached again. */
-export function logZone(logger: Logger, cluster: string, { type, zone }: ZoneEvent): void {
+export function logZone(
+  logger: Logger,
+  cluster: string,
+  { type, zone }: Extract<ClusterEvent, { readonly zone: string }>,
+): void {
   if (type === 'zoneReachable') logger.info({ cluster, zone }, 'zone can be reached again');
   else logger.warn({ cluster, zone }, 'zone cannot be reached; its members keep their last status');
 }

@@ -1,5 +1,4 @@
 import { callLayer } from '../../layers/call.ts';
-import type { RequestEvent } from '../../layers/events.ts';
 import type { LeafAnswer } from '../../layers/leaves/index.ts';
 import { OUTCOME } from '../../layers/leaves/message.ts';
 import type { Registry } from '../../registry/registry.ts';
@@ -36,7 +35,7 @@ export class LeafRequestHandler {
   }
 
   /** Answers a request, which comes as an event of the layer `leaves`. */
-  async answer({ id: requestId, body }: RequestEvent): Promise<void> {
+  async answer(requestId: number, body: Uint8Array): Promise<void> {
     const answer: LeafAnswer = await this.#answerTo(requestId, body).then(
       (data) => ({ requestId, outcome: OUTCOME.done, data }),
       (error: unknown) => {

@@ -83,11 +83,6 @@ export class ClusterMaps {
     return this.#maps.size > 0 ? [...this.#maps.values()].map(({ usage }) => usage) : undefined;
   }
 
-  /** Receives a piece of state from another member. */
-  receive(from: string, bytes: Uint8Array): void {
-    this.#driver.receive(from, bytes);
-  }
-
   /**
    * Reads the member list directly when a join has ended. The join's events may not have been delivered yet, and until
    * then synced() would wrongly conclude that this node is alone.

@@ -1,15 +1,16 @@
 import { Calls, type LinkStats } from '../../calls/calls.ts';
 import type { LeaseRequest } from '../../calls/lease-port.ts';
 import { type LinkEvent, RECORD_DATA_BYTES } from '../../calls/link-port.ts';
+import type { LinkListener } from '../../calls/raw-links.ts';
 import { type Handler, type Outcome, SERVICE, type Service } from '../../calls/request.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { Address } from '../../util/address.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { Bridge } from '../bridge/bridge.ts';
 import type { Member } from '../members/member.ts';
-import { Mailbox } from './mailbox.ts';
 
 /** After this node has left the cluster, how long it waits for outstanding replies on its links, ms. */
 const GOODBYE_MS = 1000;
@@ -21,6 +22,7 @@ export interface MemberCallsPort {
   member(name: string): Member | undefined;
   handler(service: number): Handler | undefined;
   events(events: readonly GossipEvent[], taken: () => void): void;
+  acceptTopics(id: number, member: string): LinkListener;
   warn(fields: object, message: string): void;
 }
 
@@ -28,7 +30,6 @@ export interface MemberCallsPort {
 export class MemberCalls {
   readonly #port: MemberCallsPort;
   #calls: Calls | undefined;
-  #mailbox: Mailbox | undefined;
   /** Events that wait until the program has had the chance to set its handlers. */
   #held: (readonly LinkEvent[])[] | undefined = [];
   #isStopped = false;
@@ -108,15 +109,9 @@ export class MemberCalls {
     return clock.during(outcome);
   }
 
-  /**
-   * Waits up to half of the timeout for the queued messages to be written, and then calls `leave`. A `timeoutMs` of 0
-   * means no time limit.
-   */
-  async beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
-    if (!this.#calls) return leave(timeoutMs);
-    const beganMs = this.#port.clock.now();
-    await this.#calls.flushed(timeoutMs / 2 || 2 ** 31 - 1);
-    return leave(timeoutMs && Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#port.clock.now() - beganMs))));
+  /** Resolves when the queued messages are written, or after `limitMs`. */
+  flushed(limitMs: number): Promise<void> | undefined {
+    return this.#calls?.flushed(limitMs);
   }
 
   /** Closes the links gracefully, so that callers know which of their requests ran. */
@@ -133,26 +128,29 @@ export class MemberCalls {
     this.#calls?.stop();
   }
 
-  /** Delivers the messages that have arrived. */
-  flush(): void {
-    this.#mailbox?.flush();
-  }
-
   #open(): Calls {
-    const { clock, handler, events, warn } = this.#port;
+    const { clock, handler, events, acceptTopics, warn } = this.#port;
     const bridge = this.#port.bridge();
-    const mailbox = new Mailbox(clock, events);
-    this.#mailbox = mailbox;
     return new Calls({
       name: bridge.hello.name,
       clock,
       drive: (commands) => bridge.drivePeerLinks(commands),
       nextPass: (run) => (bridge.nextPass ? bridge.nextPass(run) : clock.soon(run)),
       handler,
-      message: (from, address, body, taken) => mailbox.add({ from, address, body, taken }),
+      message: (from, address, body, taken) => events([eventOf(from, address, body)], taken),
+      acceptTopics,
       warn,
     });
   }
+}
+
+const TOPIC_MESSAGE = { kind: 'topic', via: 'stream' } as const;
+
+/** The first byte of `body` is 1 if the message has a topic. */
+function eventOf(from: string, address: Address, body: Uint8Array): GossipEvent {
+  const payload = body.subarray(1);
+  if (body[0] === 1) return { type: 'layer', layer: 'topics', from, payload, feature: TOPIC_MESSAGE };
+  return { type: 'message', from, address, payload, via: 'stream' };
 }
 
 /** A copy of `data`, prefixed with the byte `first`. */

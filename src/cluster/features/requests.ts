@@ -1,10 +1,10 @@
 import { isUint8Array } from 'node:util/types';
 import type { Handler } from '../../calls/request.ts';
 import { callLayer, type LayerCaller } from '../../layers/call.ts';
-import type { RequestEvent } from '../../layers/events.ts';
 import { REQUESTS_UNANSWERED_MAX } from '../../layers/messages/answers.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../layers/messages/requests.ts';
 import { parseFrame } from '../../layers/topics/frame.ts';
+import type { FeatureEvent } from '../../protocol/built-in.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { errorMessage } from '../../util/error-message.ts';
@@ -67,6 +67,8 @@ export interface Answers {
 /** The layers that carry requests. `topics` carries the requests that go to all members and have a topic. */
 export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 
+export type RequestEvent = Extract<FeatureEvent, { readonly kind: 'question' | 'request' }>;
+
 /** Requests and answers between programs, on the application's thread. */
 export class Requests {
   readonly #layers: LayerCaller;
@@ -79,6 +81,8 @@ export class Requests {
   keySaver: (() => Promise<void>) | undefined;
   /** Answers an operator's request, given as parsed JSON. Resolves with undefined for an unknown request. */
   operator: ((request: unknown) => Promise<unknown>) | undefined;
+  /** Receives a notice of publish(). */
+  onRouting: ((from: string, notice: number | undefined) => void) | undefined;
   /** Number of requests that the handler has not answered yet. */
   #open = 0;
 
@@ -170,17 +174,20 @@ export class Requests {
     );
   }
 
-  async receive(layer: RequestLayer, from: string, { id, body }: RequestEvent): Promise<void> {
-    const { outcome, data } = await (layer === 'messages'
-      ? this.#reply(from, body[0], body.subarray(1))
-      : this.#answer(from, body, layer === 'topics'));
+  async receive(layer: RequestLayer, from: string, request: RequestEvent, body: Uint8Array): Promise<void> {
+    const { id } = request;
+    const { outcome, data } = await (request.kind === 'question'
+      ? this.#answer(from, body, request.hasTopic)
+      : this.#reply(from, request.requestKind, body));
     // The call rejects if this node is stopping. Ignore that, because the answer no longer matters then.
     await callLayer(this.#layers, layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
   }
 
-  #reply(from: string, requestKind: number | undefined, asked: Uint8Array): Reply | Promise<Reply> {
-    if (requestKind === REQUEST_KIND.program || requestKind === REQUEST_KIND.topic)
-      return this.#answer(from, asked, requestKind === REQUEST_KIND.topic);
+  #reply(from: string, requestKind: number, asked: Uint8Array): Reply | Promise<Reply> {
+    if (requestKind === REQUEST_KIND.routing) {
+      this.onRouting?.(from, asked[0]);
+      return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
+    }
     if (requestKind === REQUEST_KIND.keys) return this.#saveKeys();
     return requestKind === REQUEST_KIND.operator ? this.#answerOperator(asked) : this.#explain(requestKind, asked);
   }
@@ -232,14 +239,6 @@ export class Requests {
       this.#open--;
     }
   }
-}
-
-/**
- * True when the request is another member's notice that it had declared this node dead. The engine has already replied
- * to such a notice.
- */
-export function isDeathNotice({ body }: RequestEvent): boolean {
-  return body[0] === REQUEST_KIND.declaredDead;
 }
 
 function jsonOf(data: Uint8Array): unknown {

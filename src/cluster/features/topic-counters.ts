@@ -1,3 +1,4 @@
+import type { TopicIndex } from '../../topics/topic-index.ts';
 import { RecentCount } from '../../util/recent-count.ts';
 
 /** Maximum number of topics with counters. One more makes the quieter half lose theirs. */
@@ -55,7 +56,7 @@ export class TopicCounters {
   readonly #all = new Counts();
   #byTopic = new Map<string, Counts>();
 
-  /** `now` is read for each message, so it should be the wall clock, which is the faster one. It may jump. */
+  /** `now` is read for each message, so it has to be fast. */
   constructor(now: () => number) {
     this.#now = now;
   }
@@ -78,18 +79,17 @@ export class TopicCounters {
   }
 
   /** The total, then the busiest topics, then silent ones with subscribers. undefined when topics are not in use. */
-  stats(subscriptions: ReadonlyMap<string, { readonly size: number }>): TopicStats[] | undefined {
+  stats(subscriptions: Pick<TopicIndex<unknown>, 'items' | 'interests' | 'match'>): TopicStats[] | undefined {
     const listed = this.#busiest(TOPICS_LISTED_MAX);
-    let subscribers = 0;
-    for (const [topic, { size }] of subscriptions) {
-      subscribers += size;
-      if (listed.size < TOPICS_LISTED_MAX && !listed.has(topic)) listed.set(topic, new Counts());
+    for (const { topic } of subscriptions.interests()) {
+      if (listed.size === TOPICS_LISTED_MAX) break;
+      if (!listed.has(topic)) listed.set(topic, new Counts());
     }
     if (listed.size === 0) return undefined;
     const nowMs = this.#now();
     return [
-      this.#all.stats('', subscribers, nowMs),
-      ...Array.from(listed, ([topic, counts]) => counts.stats(topic, subscriptions.get(topic)?.size ?? 0, nowMs)),
+      this.#all.stats('', subscriptions.items, nowMs),
+      ...Array.from(listed, ([topic, counts]) => counts.stats(topic, subscriptions.match(topic).length, nowMs)),
     ];
   }
 

@@ -26,9 +26,21 @@ export function dataArgument(field: string, data: unknown): Uint8Array {
 }
 
 export function topicArgument(topic: unknown): string {
+  // Most topics are ASCII, and need no encoding for this check.
+  if (typeof topic === 'string' && topic.length <= TOPIC_BYTES_MAX && /^[ -~]+$/.test(topic)) return topic;
   const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
   if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
   throw invalidArgument(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
+}
+
+const NO_BYTES = new Uint8Array(0);
+/** Most messages of a burst have the same topic. */
+let lastHead: { readonly topic: unknown; readonly bytes: Uint8Array } = { topic: undefined, bytes: NO_BYTES };
+
+/** What precedes the data of a message with this topic; nothing without a topic. Do not change the bytes. */
+export function topicHeadArgument(topic: unknown): Uint8Array {
+  if (topic !== lastHead.topic) lastHead = { topic, bytes: framedArgument('data', NO_BYTES, topic) };
+  return lastHead.bytes;
 }
 
 /** The bytes of a message or request, preceded by its topic if it has one. */

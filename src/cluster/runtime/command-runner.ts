@@ -1,13 +1,16 @@
 import type { LeaseRequest } from '../../calls/lease-port.ts';
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
+import { type Broadcast, type BroadcastCommands, broadcast } from '../../layers/broadcast/index.ts';
 import { callLayer } from '../../layers/call.ts';
 import type { LeafUnicast } from '../../layers/leaves/index.ts';
 import { DELIVERY } from '../../layers/leaves/message.ts';
 import { deliveryError } from '../../layers/leaves/unicast.ts';
 import { isFullyEncrypted } from '../../layers/messages/key-steps.ts';
 import type { TopicUnicast } from '../../layers/messages/messages.ts';
+import { topics } from '../../layers/topics/index.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { LayerStep } from '../../protocol/layer-runner/layers.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import type { Clock } from '../../util/clock.ts';
 import { invalidArgument } from '../../util/error-helpers.ts';
@@ -21,8 +24,8 @@ import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from '
 import { callRoll } from '../bridge/roll-call.ts';
 import type { ClusterStats } from '../bridge/stats.ts';
 import { reportSuspicions, steadyEpoch } from '../bridge/suspicion-report.ts';
-import { REFUSED, type SerfPool } from '../features/serf-pool.ts';
 import { invalidValue } from '../input/describe.ts';
+import { REFUSED, type SerfPool } from './serf-pool.ts';
 import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts';
 
 /** Fallback timeout of a ping, in case the engine never reports a result. Normally probeTimeoutMs ends it earlier. */
@@ -36,7 +39,7 @@ export const CONFLICT_CHECKS_MAX = 3;
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
 
-/** Drives the engine: a NodeRuntime with the machine's clock and sockets, or a simulation. */
+/** What the commands need from their RuntimeCore. */
 export interface CommandDriver {
   readonly engine: GossipEngine;
   readonly keyring: Keyring;
@@ -46,6 +49,7 @@ export interface CommandDriver {
   turn<T>(step: (nowMs: number) => T): T;
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
   renewLeases(request: LeaseRequest): void;
+  watchGaps(): void;
   stats(): ClusterStats;
   /** The node is about to leave, so it stops reconnecting to failed members and seeds. */
   leaving(): void;
@@ -64,6 +68,8 @@ export class CommandRunner {
   readonly #driver: CommandDriver;
   /** Callbacks for 'done' events, by the engine's request id. */
   readonly #waiters = new Map<number, (outcome: Outcome) => void>();
+  /** The broadcast trees on which this member has sent: true for the one with topics. */
+  readonly #trees = new Set<boolean>();
   #isClosed = false;
   #conflictChecks = 0;
   /** The time of the wall clock when the engine's clock was 0. */
@@ -180,12 +186,14 @@ export class CommandRunner {
       return (await this.#run((engine, now) => engine.leave(now), leftMs)).ok;
     },
     setMeta: async (meta, timeoutMs) => (await this.#run((engine, now) => engine.setMeta(now, meta), timeoutMs)).ok,
-    broadcast: async (data, { hasTopic, ...options }) => {
+    broadcast: async (data, { hasTopic = false, ...options }) => {
       const { engine } = this.#driver;
       const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };
       if (engine.config.extensions) {
         checkBroadcast(data);
-        const result = await callLayer(this.#layers, hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
+        const result = await this.#onTree<BroadcastCommands['send']['answer']>(hasTopic, (tree, now, answer) =>
+          tree.send(now, { data, ...options }, answer),
+        );
         if (result === undefined) return unconfirmed;
         return Array.isArray(result) ? result.map(deliveryOf) : deliveryOf(result);
       }
@@ -201,17 +209,16 @@ export class CommandRunner {
       if (!outcome.ok) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.detail}`);
       return undefined;
     },
-    layer: async (layer, command, args) => {
-      const outcome = await this.#run((engine, now) => engine.commandLayer(now, layer, command, args));
-      if (!outcome.ok && this.#isClosed) throw stopped();
-      if (!outcome.ok) throw new HearsayError('ERR_LAYER_FAILED', `${layer}: ${outcome.detail}`);
-      return outcome.value;
+    layer: (layer, command, args) =>
+      this.#onLayer(layer, (engine, now) => engine.commandLayer(now, layer, command, args)),
+    broadcastsSent: async () => {
+      await Promise.all(
+        [...this.#trees].map((hasTopic) =>
+          this.#onTree(hasTopic, (tree, _, answer) => tree.whenSent(() => answer(undefined))),
+        ),
+      );
     },
-    replicate: async () => {
-      this.#driver.turn((now) => this.#driver.engine.setReplicates(now, true));
-      await callLayer(this.#layers, 'maps', 'open');
-      return undefined;
-    },
+    watchGaps: async () => void this.#driver.watchGaps(),
     renewLeases: async (request) => void this.#driver.renewLeases(request),
     ping: async (name, address) => {
       const at = address === undefined ? undefined : targetAddress(address);
@@ -276,8 +283,31 @@ export class CommandRunner {
       throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
     },
     surveyKeys: async () => surveyKeys(this.#keyPort()),
-    stop: async () => void (await this.#driver.stop()),
+    stop: async () => {
+      for (const hasTopic of this.#trees)
+        this.#driver.turn((now) => callTree(this.#driver.engine, now, hasTopic, (tree) => tree.flush(now)));
+      await this.#driver.stop();
+    },
   };
+
+  async #onLayer<T>(layer: string, start: (engine: GossipEngine, nowMs: number) => number): Promise<T> {
+    const outcome = await this.#run(start);
+    if (!outcome.ok && this.#isClosed) throw stopped();
+    if (!outcome.ok) throw new HearsayError('ERR_LAYER_FAILED', `${layer}: ${outcome.detail}`);
+    return outcome.value as T;
+  }
+
+  #onTree<T>(
+    hasTopic: boolean,
+    step: (tree: Broadcast, nowMs: number, answer: (value: T | Error) => void) => void,
+  ): Promise<T> {
+    return this.#onLayer((hasTopic ? topics : broadcast).name, (engine, now) =>
+      callTree(engine, now, hasTopic, (tree, answer) => {
+        this.#trees.add(hasTopic);
+        step(tree, now, answer);
+      }),
+    );
+  }
 
   async #sendWithTopic(to: string, frame: Uint8Array, isReliable: boolean): Promise<undefined> {
     const { engine } = this.#driver;
@@ -285,7 +315,9 @@ export class CommandRunner {
     if ((engine.member(to)?.status ?? STATUS.dead) > STATUS.suspect)
       throw new HearsayError('ERR_MEMBER_UNKNOWN', `send: no living member is named ${JSON.stringify(to)}`);
     checkTopicMessage(frame, isReliable);
-    if (to !== engine.self.name && !(await callLayer(this.#layers, 'topics', 'has', to)))
+    const hasTopics = (_: GossipEngine, now: number): number =>
+      engine.callBuiltIn(now, topics, (layer, answer) => answer(layer.isRunBy(to)));
+    if (to !== engine.self.name && !(await this.#onLayer(topics.name, hasTopics)))
       throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
     const unicast: TopicUnicast = { to, frame, isReliable };
     const problem = await callLayer(this.#layers, 'messages', 'sendTopic', unicast);
@@ -338,4 +370,9 @@ export class CommandRunner {
       });
     });
   }
+}
+
+function callTree(engine: GossipEngine, nowMs: number, hasTopic: boolean, step: LayerStep<Broadcast>): number {
+  if (!hasTopic) return engine.callBuiltIn(nowMs, broadcast, step);
+  return engine.callBuiltIn(nowMs, topics, ({ tree }, answer) => step(tree, answer));
 }

@@ -1,5 +1,4 @@
 import { randomFillSync } from 'node:crypto';
-import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
 import { layersOf } from '../../layers/index.ts';
 import { type EngineConfig, PROFILES, type Stopwatch } from '../../protocol/base/config.ts';
 import type { LayerSetup } from '../../protocol/layer.ts';
@@ -33,7 +32,6 @@ export function engineConfig(
   address: Address,
   keyring: Keyring,
   layers: readonly LayerSetup[] = [],
-  queue?: ProgramQueue,
 ): EngineConfig {
   return PROFILES[settings.profile]({
     ...engineOptions(settings, address),
@@ -42,7 +40,7 @@ export function engineConfig(
     keyring,
     nonces: systemNonces(wallUs),
     layers: [
-      ...layersOf({ ...settings, keyring }, settings.zone !== '', randomFillSync(new Uint8Array(32)), queue),
+      ...layersOf({ ...settings, keyring }, settings.zone !== '', randomFillSync(new Uint8Array(32))),
       ...layers,
     ],
     stopwatch: STOPWATCH,

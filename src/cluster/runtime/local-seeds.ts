@@ -1,8 +1,8 @@
 import { TcpEndpoint } from '../../transport/tcp.ts';
 import { type Address, isLoopback } from '../../util/address.ts';
+import { findSeeds } from '../input/find-seeds.ts';
 import type { RuntimeSettings } from '../options.ts';
 import { readMemberList } from './member-list.ts';
-import { findSeeds } from './seeds.ts';
 
 /** Time limit for the answer of a node on this machine, ms. */
 const ANSWER_MS = 1000;

@@ -12,10 +12,10 @@ import { encodePushPullHeader } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
 import { StreamEnvelope } from '../../wire/stream.ts';
 import { parsePushPull } from '../../wire/stream-body.ts';
+import { findSeeds } from '../input/find-seeds.ts';
 import { resolveOptions } from '../input/resolve-options.ts';
 import { type Member, toMember } from '../members/member.ts';
 import type { ClusterOptions, RuntimeSettings } from '../options.ts';
-import { findSeeds } from './seeds.ts';
 
 const HEADER_BYTES_MAX = 64;
 const NO_BYTES = new Uint8Array(0);

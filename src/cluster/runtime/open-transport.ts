@@ -3,11 +3,11 @@ import { NetTransport } from '../../transport/net-transport.ts';
 import type { Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from '../input/advertise.ts';
 import { streamTimeoutMs } from '../input/engine-options.ts';
 import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { isSource } from '../seeds/prefixes.ts';
-import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from './advertise.ts';
 import { knowsOtherMachines } from './local-seeds.ts';
 import { routeToSeeds } from './route.ts';
 

@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks';
 import type { JoinOutcome } from '../../driver/seed-watch.ts';
 import { isKeyProblem } from '../../driver/stream-problems.ts';
 import type { GossipEvent, ReachabilityState } from '../../protocol/base/types.ts';
@@ -8,9 +7,9 @@ import { lacksDescriptors, NO_DESCRIPTORS } from '../../util/descriptors.ts';
 import type { WarningCode } from '../../util/errors.ts';
 import { REJECT } from '../../wire/constants.ts';
 import type { RuntimeSink } from '../bridge/bridge.ts';
-import { REFUSED } from '../features/serf-pool.ts';
+import { isOwnIp } from '../input/advertise.ts';
 import type { RuntimeSettings } from '../options.ts';
-import { isOwnIp } from './advertise.ts';
+import { REFUSED } from './serf-pool.ts';
 import { formatProblems } from './targets.ts';
 
 /**
@@ -40,6 +39,15 @@ const QUIET_INTERVALS = 1.5;
 /** Packets and streams that are rejected for these reasons come from nodes with other settings. */
 const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMismatch] as const;
 
+export type WarningSettings = Pick<RuntimeSettings, 'name' | 'keys' | 'label' | 'seeds' | 'rejoinIntervalMs'>;
+
+interface Machine {
+  now(): number;
+  isOwnIp(ip: Uint8Array): boolean;
+}
+
+const THIS_MACHINE: Machine = { now: () => performance.now(), isOwnIp };
+
 /**
  * Warns the operator about problems in the setup: once for each problem, and again when it has changed. The
  * number of warnings depends on the kinds of problems, not on the number of packets. So unknown senders
@@ -47,11 +55,14 @@ const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMisma
  */
 export class OperatorWarnings {
   readonly #sink: Pick<RuntimeSink, 'log'>;
-  readonly #settings: RuntimeSettings;
+  readonly #settings: WarningSettings;
   readonly #self: Address;
   /** When a conflict about each name was reported, oldest first. */
   readonly #conflicts = new Map<string, number>();
-  readonly #startedMs = performance.now();
+  readonly #machine: Machine;
+  readonly #startedMs: number;
+  /** Until then, a packet with an unknown key may have been sent before we removed that key. */
+  #keysSettledMs = 0;
   /**
    * True once this node has seen another member. That proves that its configuration works, so being alone later is not
    * reported as a setup problem.
@@ -76,7 +87,14 @@ export class OperatorWarnings {
   faults = 0;
 
   /** `self` is this node's advertised address. */
-  constructor(sink: Pick<RuntimeSink, 'log'>, settings: RuntimeSettings, self: Address) {
+  constructor(
+    sink: Pick<RuntimeSink, 'log'>,
+    settings: WarningSettings,
+    self: Address,
+    machine: Machine = THIS_MACHINE,
+  ) {
+    this.#machine = machine;
+    this.#startedMs = machine.now();
     this.#self = self;
     this.#sink = sink;
     this.#settings = settings;
@@ -139,7 +157,7 @@ export class OperatorWarnings {
   #isNewConflict(name: string, other: Address): boolean {
     if (name === this.#settings.name) this.#noteNameTaken(other);
     if (!this.wouldReport(name)) return false;
-    this.#conflicts.set(name, performance.now());
+    this.#conflicts.set(name, this.#machine.now());
     return true;
   }
 
@@ -148,7 +166,7 @@ export class OperatorWarnings {
    * CONFLICT_QUIET_MS, or when CONFLICTS_MAX other names were.
    */
   wouldReport(name: string): boolean {
-    const nowMs = performance.now();
+    const nowMs = this.#machine.now();
     for (const [known, reportedMs] of this.#conflicts) {
       if (nowMs - reportedMs < CONFLICT_QUIET_MS) break;
       this.#conflicts.delete(known);
@@ -163,7 +181,7 @@ export class OperatorWarnings {
       const message = `probes of this node are answered only over TCP: UDP to or from ${address} seems to be blocked. The node stays a member, but gossip and unreliable messages do not arrive. Allow UDP on that port.`;
       this.#warn('HEARSAY_UDP_BLOCKED', { address }, message);
     } else {
-      const cause = isOwnIp(this.#self.ip) ? '' : ', which is no address of this machine';
+      const cause = this.#machine.isOwnIp(this.#self.ip) ? '' : ', which is no address of this machine';
       const message = `this node reaches the other members, but none of them reaches it at ${address}${cause}. Set \`advertise\` to an address that they can reach, or open TCP and UDP on that port. If the machine's address has changed, start the node again.`;
       this.#warn('HEARSAY_UNREACHABLE', { address }, message);
     }
@@ -174,7 +192,7 @@ export class OperatorWarnings {
    * packets the system dropped because its receive buffer was full. May be called often.
    */
   checkRejected(engine: GossipEngine, overflowed: () => number): void {
-    const nowMs = performance.now();
+    const nowMs = this.#machine.now();
     if (nowMs < this.#nextLookMs) return;
     this.#nextLookMs = nowMs + LOOK_MS;
     for (const code of MISMATCHES) {
@@ -210,8 +228,13 @@ export class OperatorWarnings {
    */
   noteDropped(dropped: number): void {
     if (dropped === this.#dropped) return;
-    const message = `the program takes its messages more slowly than they arrive, and ${dropped} were dropped so far. Make its listeners faster, unblock its event loop, or send less.`;
+    const message = `the program takes its messages more slowly than they arrive, and ${dropped} were dropped or refused so far. Make its listeners faster, unblock its event loop, or send less.`;
     if (this.#warn('HEARSAY_SLOW_SUBSCRIBER', { dropped }, message)) this.#dropped = dropped;
+  }
+
+  /** Call this when a key was removed. What it has encrypted may still arrive for `inFlightMs`. */
+  noteKeyRemoved(inFlightMs: number): void {
+    this.#keysSettledMs = this.#machine.now() + inFlightMs;
   }
 
   /** Counts a temporary socket error. */
@@ -230,7 +253,7 @@ export class OperatorWarnings {
     const { rejoinIntervalMs } = this.#settings;
     if (joined > 0 && this.#isWaiting) this.#sink.log('info', { joined }, 'joined through a seed');
     this.#isWaiting = joined === 0 && !onlySelf && (this.#isWaiting || !this.#hasMet);
-    const waitedMs = performance.now() - this.#startedMs;
+    const waitedMs = this.#machine.now() - this.#startedMs;
     const isPatient = onlySelf
       ? rejoinIntervalMs === 0 || waitedMs < QUIET_INTERVALS * rejoinIntervalMs
       : rejoinIntervalMs > 0 && waitedMs < QUIET_MS;
@@ -278,13 +301,14 @@ export class OperatorWarnings {
 
   /** Warns about a sender with other settings. Returns false when the warning must be postponed. */
   #noteMismatch(code: (typeof MISMATCHES)[number], from: Address): boolean {
+    if (code === REJECT.decryptFailed && this.#machine.now() < this.#keysSettledMs) return true;
     const { keys, label } = this.#settings;
     const ip = formatIp(from.ip);
     const ignored = `a node at ${ip} is ignored`;
     if (code === REJECT.labelMismatch) {
       // Do not warn about a sender on this machine. Clusters with different labels may share a machine, and a new node
       // tries the local ports in search of its own cluster.
-      if (isOwnIp(from.ip)) return true;
+      if (this.#machine.isOwnIp(from.ip)) return true;
       const ours = label === '' ? 'this node has none' : `this node has ${JSON.stringify(label)}`;
       return this.#warn('HEARSAY_LABEL_DIFFERS', { from: ip }, `${ignored}: its \`label\` differs; ${ours}.`);
     }
@@ -300,7 +324,8 @@ export class OperatorWarnings {
    * when the first node on another machine joins, because a cluster on one machine does not need it.
    */
   #checkNetwork(member: Address): void {
-    if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || isOwnIp(member.ip)) return;
+    if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || this.#machine.isOwnIp(member.ip))
+      return;
     const message =
       'the cluster spans several machines and has no `keys`: everybody on the network can read and change it. Give all nodes the same `keys` (`openssl rand -base64 32` makes one).';
     this.#warn('HEARSAY_OPEN', { member: formatAddress(member) }, message);
@@ -308,7 +333,7 @@ export class OperatorWarnings {
 
   /** Gives a warning. Returns false when the warning's text has changed, but it is still too early to give it again. */
   #warn(code: WarningCode, fields: object, message: string): boolean {
-    const nowMs = performance.now();
+    const nowMs = this.#machine.now();
     const last = this.#reported.get(code);
     if (last?.message === message) return true;
     if (last && nowMs < last.quietUntilMs) return false;

@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { isLoopback, parseIp, plainIp, socketHost } from '../../util/address.ts';
+import { expandSeeds, resolveSeed } from '../input/find-seeds.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 import type { SeedLookup } from '../seeds/lookup.ts';
-import { expandSeeds, resolveSeed } from './seeds.ts';
 
 /**
  * How long start() waits for the host names of the seeds to resolve, ms. After that, it chooses the node's address

@@ -9,11 +9,12 @@ import type { NodeWorld } from '../../driver/world.ts';
 import { chooseBackend } from '../../kernels/backend.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
 import { HEADER } from '../../kernels/layout.ts';
+import type { MapCommand } from '../../layers/maps.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
 import { workerFileProblem } from '../../pool/worker-file.ts';
 import { type EngineConfig, validateConfig } from '../../protocol/base/config.ts';
 import { envelopeOptionsOf } from '../../protocol/base/derived.ts';
-import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
+import type { MemberInfo } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import type { HeartbeatOffload } from '../../transport/heartbeat-offload.ts';
 import { HeartbeatTable, ONE_ROW } from '../../transport/heartbeat-table.ts';
@@ -26,24 +27,24 @@ import { addonEnvelope } from '../../wire/addon-envelope.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
-import { ChangeLog, type RuntimeEvent, type Wanted } from '../bridge/change-log.ts';
-import { EventOutbox } from '../bridge/event-outbox.ts';
+import { ChangeLog, type RuntimeEvent } from '../bridge/change-log.ts';
 import { StallWatch } from '../bridge/stall-watch.ts';
-import { type ClusterStats, statsOfEngine } from '../bridge/stats.ts';
 import { systemClock } from '../bridge/system-clock.ts';
-import { REFUSED, SerfPool } from '../features/serf-pool.ts';
+import { advertisedAddress, isSelf, withAdvertisedIp, withName } from '../input/advertise.ts';
+import { findSeeds } from '../input/find-seeds.ts';
 import { loadLayers } from '../input/layer-modules.ts';
 import { arenasOf, type SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { acquireKernels } from './acquire-kernels.ts';
-import { advertisedAddress, isSelf, withAdvertisedIp, withName } from './advertise.ts';
-import { CommandRunner } from './command-runner.ts';
+import type { CommandRunner } from './command-runner.ts';
+import { RuntimeCore } from './core.ts';
 import { engineConfig } from './engine-config.ts';
+import { runMapCommands } from './map-commands.ts';
 import { openTransport } from './open-transport.ts';
 import { OperatorWarnings } from './operator-warnings.ts';
 import { PoolJobs } from './pool-jobs.ts';
-import { findSeeds } from './seeds.ts';
+import { REFUSED, SerfPool } from './serf-pool.ts';
 import { joinFailed } from './targets.ts';
 
 /** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed, ms. */
@@ -63,8 +64,7 @@ const HANDOVER_STALL_MS_MAX = 2000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Connects the driver of one engine with the machine's clock and sockets. No other code connects them. It runs in a
- * worker thread or inline, without knowing which.
+ * Starts a RuntimeCore on the machine's clock and sockets. It runs in a worker thread or inline.
  */
 export class NodeRuntime {
   readonly #settings: RuntimeSettings;
@@ -76,7 +76,7 @@ export class NodeRuntime {
   #engine!: GossipEngine;
   #driver!: NodeDriver;
   /** Created together with the engine. */
-  #commands: CommandRunner | undefined;
+  #core: RuntimeCore | undefined;
   #kernels!: EngineKernels;
   #transport!: Transport;
   readonly #jobs = new PoolJobs();
@@ -89,11 +89,6 @@ export class NodeRuntime {
   #arenas: SharedArenas | undefined;
   #members: SharedTableReader | undefined;
   #operatorWarnings!: OperatorWarnings;
-  readonly #outbox: EventOutbox;
-  /** Events of the engine in this turn. */
-  #events: RuntimeEvent[] = [];
-  /** Records member events for the program's thread; undefined when the program runs on this thread. */
-  readonly #changes: ChangeLog | undefined;
   #stopped = false;
   /** The error that ended this node. */
   #failure: HearsayError | undefined;
@@ -116,9 +111,7 @@ export class NodeRuntime {
     this.#settings = settings;
     this.#hooks = hooks;
     this.#shared = shared;
-    this.#changes = shared ? new ChangeLog() : undefined;
     this.#sink = sink;
-    this.#outbox = new EventOutbox((events, taken) => sink.events(events, taken));
     this.#keyring = Keyring.create(settings.keys, settings.keys[0] ?? new Uint8Array(0));
   }
 
@@ -153,43 +146,41 @@ export class NodeRuntime {
       this.#operatorWarnings = new OperatorWarnings(this.#sink, settings, self);
       const resolve = (seeds: readonly string[]) =>
         findSeeds(seeds, (address) => isSelf(address, bound, self), self.port, this.#hooks.lookUp);
-      const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
+      const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers);
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;
-      this.#changes?.attach(kernels.table);
+      const changes = this.#shared ? new ChangeLog() : undefined;
+      changes?.attach(kernels.table);
       this.#keyring.useCiphers(chooseBackend(backend.name).createCipher);
       this.#jobs.start(backend.name, this.#settings.workerFile);
       this.#engine = new GossipEngine(
-        { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats(config) },
+        { ...config, memberLog: changes, heartbeats: this.#keepHeartbeats(config) },
         kernels,
       );
-      this.#engine.keepsBatches = true;
       this.#members = SharedTableReader.of(kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
       this.#driver.watchesForCrashes = true;
       this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
-      const commands = new CommandRunner({
+      this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
+      this.#core = new RuntimeCore({
+        driver: this.#driver,
+        rejoiner: this.#rejoiner,
+        warnings: this.#operatorWarnings,
+        sink: this.#sink,
         pool: this.#pool,
-        engine: this.#engine,
-        keyring: this.#keyring,
         clock: systemClock(false),
-        turn: (step) => this.#driver.turn(step),
+        changes,
+        backend: backend.name,
+        packets,
         resolve,
-        renewLeases: (request) => this.#driver.renewLeases(request),
-        stats: () => this.#stats(),
-        leaving: () => this.#rejoiner?.stop(),
+        transportStats: () => transport.stats,
+        handOver: (link, connection) => backend.name === 'native' && this.#handOver(link, connection),
         stop: () => this.stop(),
       });
-      this.#commands = commands;
-      this.#driver.linkOwner = {
-        deliver: (events) => this.#sink.peerLinks(events),
-        handOver: (link, connection) => backend.name === 'native' && this.#handOver(link, connection),
-      };
       this.#driver.turn((now) => this.#engine.start(now));
-      this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
       const { seeds } = this.#rejoiner;
-      const first = seeds && (await this.#firstJoin(settings, seeds, commands, requireJoin));
+      const first = seeds && (await this.#firstJoin(settings, seeds, this.#core.commands, requireJoin));
       this.#assertRunning();
       this.#hello = { name: settings.name, backend, packets, joined: first?.joined ?? 0 };
       this.#operatorWarnings.begin();
@@ -208,7 +199,7 @@ export class NodeRuntime {
       this.#stallWatch?.stop();
       this.#rejoiner?.stop();
       this.#pool?.stop();
-      this.#commands?.close();
+      this.#core?.stop();
       this.#driver?.stop();
     }
     // If the transport is still binding, start() closes it afterwards.
@@ -251,11 +242,15 @@ export class NodeRuntime {
     ...args: RuntimeCommands[K]['args']
   ): Promise<RuntimeCommands[K]['answer']> {
     this.#assertRunning();
-    return (this.#commands as CommandRunner).call(name, ...args);
+    return (this.#core as RuntimeCore).commands.call(name, ...args);
   }
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
     this.#driver.links?.run(commands);
+  }
+
+  driveMaps(commands: readonly MapCommand[]): void {
+    if (!this.#stopped) runMapCommands(this.#driver, commands);
   }
 
   #handOver(link: Handover, connection: StreamConnection): boolean {
@@ -335,7 +330,7 @@ export class NodeRuntime {
           .connect(to, timeoutMs)
           .catch((error: Error) => this.#operatorWarnings.noteStreamError(error))
           .then(done),
-      onEvent: (event) => this.#onEvent(event),
+      onEvent: (event) => this.#core?.onEvent(event),
       onLinkFault: (fields, message) => this.#sink.log('warn', fields, message, 'HEARSAY_LINK_FAULT'),
       wakeAt: (dueMs) => {
         clearTimeout(this.#timer);
@@ -345,54 +340,11 @@ export class NodeRuntime {
         this.#timer = setTimeout(() => this.#driver.wake(dueMs), inMs);
         if (unref) this.#timer.unref();
       },
-      onTurnEnd: () => this.#onTurnEnd(),
+      onTurnEnd: () => {
+        this.#publishArenas();
+        this.#core?.onTurnEnd();
+      },
     };
-  }
-
-  #onEvent(event: GossipEvent): void {
-    if (event.type === 'logged') this.#onLogged(this.#changes as ChangeLog, event.count);
-    else if (!this.#pool?.takes(event)) this.#onObject(event);
-  }
-
-  #onLogged(changes: ChangeLog, count: number): void {
-    const type = changes.nextType;
-    for (let left = count; left > 0; ) {
-      left -= changes.next(left, this.#wanted(type));
-      if (changes.found) {
-        const event = { type, member: changes.found };
-        this.#pool?.takes(event);
-        this.#rejoiner?.onEvent(event);
-        this.#operatorWarnings.shouldReport(event);
-      }
-      if (changes.isRunFull) this.#endRun();
-    }
-  }
-
-  #wanted(type: RowEventName): Wanted {
-    if (type !== 'join') return type === 'dead' || type === 'leave' ? 'all' : 'none';
-    if (this.#pool !== undefined || this.#rejoiner?.hasFailed || this.#operatorWarnings.needsJoin(true)) return 'all';
-    return this.#operatorWarnings.needsJoin(false) ? 'remote' : 'none';
-  }
-
-  #endRun(): void {
-    const run = this.#changes?.takeRun();
-    if (run) this.#events.push(run);
-  }
-
-  #onObject(event: GossipEvent): void {
-    this.#rejoiner?.onEvent(event);
-    if (event.type === 'done') this.#commands?.onDone(event);
-    else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
-      if (this.#operatorWarnings.wouldReport(event.member.name)) void this.#checkConflict(event);
-    } else if (this.#operatorWarnings.shouldReport(event)) {
-      this.#endRun();
-      this.#events.push(event);
-    }
-  }
-
-  async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
-    if ((await this.#commands?.isConflictReal(event)) && this.#operatorWarnings.shouldReport(event))
-      this.#outbox.push([event]);
   }
 
   /** Returns the engine's hooks. In a Serf pool, the user state of a push/pull carries Serf's state. */
@@ -430,19 +382,6 @@ export class NodeRuntime {
         ? { names: seeds, resolve, report: (outcome) => this.#operatorWarnings.noteSeeds(outcome) }
         : undefined,
     );
-  }
-
-  #onTurnEnd(): void {
-    this.#operatorWarnings.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
-    this.#publishArenas();
-    this.#endRun();
-    if (this.#events.length === 0) return;
-    const events = this.#events;
-    this.#events = [];
-    // Push the events only after the engine's work. With `thread: 'inline'`, this call runs the program's listeners,
-    // and a listener that throws must not keep the engine's timer from being set.
-    this.#outbox.push(events);
-    this.#operatorWarnings.noteDropped(this.#outbox.stats.messagesDropped);
   }
 
   #publishArenas(): void {
@@ -512,17 +451,5 @@ export class NodeRuntime {
       if (this.#engine.isSeen) return true;
     }
     return false;
-  }
-
-  #stats(): ClusterStats {
-    const { backend, packets } = this.#hello as RuntimeHello;
-    return {
-      backend: backend.name,
-      packets,
-      uptimeMs: this.#now(),
-      ...statsOfEngine(this.#engine),
-      transport: { ...this.#transport.stats, faults: this.#operatorWarnings.faults },
-      events: { ...this.#outbox.stats },
-    };
   }
 }

@@ -1,14 +1,15 @@
 import { workerData } from 'node:worker_threads';
 import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
+import { laneOf } from '../bridge/event-rules.ts';
 import { packRecord, unpackWrite } from '../bridge/link-records.ts';
-import { Poster } from '../bridge/poster.ts';
-import { Receipts } from '../bridge/receipts.ts';
+import { receiptsByLane } from '../bridge/receipts.ts';
 import { SharedRuns } from '../bridge/shared-runs.ts';
 import type { StallWatch } from '../bridge/stall-watch.ts';
 import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
+import type { WorkerInput } from '../start/worker-bridge.ts';
+import { Poster } from './poster.ts';
 import { NodeRuntime } from './runtime.ts';
-import type { WorkerInput } from './worker-bridge.ts';
 
 /**
  * The entry point of the engine's worker thread. It runs a NodeRuntime, which exchanges commands and reports with the
@@ -20,7 +21,7 @@ export function runEngineThread(): void {
   const post = (message: FromWorker): void => poster.post(message);
 
   let watch: StallWatch | undefined;
-  const receipts = new Receipts(taken);
+  const receipts = receiptsByLane(taken);
   const shared = new SharedRuns(runs);
 
   const lookups = new Map<number, (result: SourceResult) => void>();
@@ -36,7 +37,7 @@ export function runEngineThread(): void {
       const only = events.length === 1 ? events[0] : undefined;
       const at = only?.type === 'changes' ? shared.write(only.words) : undefined;
       post(at ?? { kind: 'events', events });
-      receipts.expect(events, done);
+      receipts[laneOf(events)].expect(events, done);
     },
     peerLinks: (events) => post(packRecord(events) ?? { kind: 'peerLinks', events }),
     handOver: (link, fd) => post({ kind: 'handover', link, fd }),
@@ -46,7 +47,7 @@ export function runEngineThread(): void {
   });
 
   port.on('message', (message: ToWorker) => {
-    receipts.collect();
+    for (const lane of receipts) lane.collect();
     if (!('kind' in message)) {
       runtime.drivePeerLinks([unpackWrite(message)]);
       return;
@@ -54,6 +55,10 @@ export function runEngineThread(): void {
     if (message.kind === 'taken') return;
     if (message.kind === 'peerLinks') {
       runtime.drivePeerLinks(message.commands);
+      return;
+    }
+    if (message.kind === 'maps') {
+      runtime.driveMaps(message.commands);
       return;
     }
     if (message.kind === 'found') {

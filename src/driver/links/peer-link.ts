@@ -22,6 +22,7 @@ const KEEPALIVE_TICKS = 2;
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
 /** Bytes added to each unsent record's size, so that UNSENT_BYTES_MAX also limits the number of tiny records. */
 const RECORD_COST_BYTES = 16;
+const FORMER_KEYS_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
 const FAULTS: Readonly<Record<number, string>> = {
@@ -38,6 +39,11 @@ export interface LinkSession {
   readonly receiveKey: Uint8Array;
   /** The bytes that have arrived after the handshake. */
   readonly unread: Uint8Array;
+}
+
+interface FormerKey {
+  readonly key: Uint8Array;
+  ticksLeft: number;
 }
 
 /** What a link needs from its owner. */
@@ -98,6 +104,7 @@ export class PeerLink {
    */
   #silentTicks = 0;
   #idleTicks = 0;
+  #formerKeys: FormerKey[] = [];
 
   constructor(opened: Opened, connection: LinkStream, nonce: Uint8Array, port: PeerLinkPort) {
     this.#opened = opened;
@@ -128,11 +135,15 @@ export class PeerLink {
   }
 
   /**
-   * Call this when a key was removed from the keyring, because a request link's session keys may derive from it. An
-   * open request link reports 'expired', and one that is still in its handshake fails. Other links are unaffected.
+   * Call this when a key was removed from the keyring. A request link's session keys may derive from it, so an open one
+   * reports 'expired', and one that is still in its handshake fails. Other links accept the key for as long as a record
+   * can be on its way.
    */
-  expire(): void {
-    if (!this.#port.session) return;
+  expire(key: Uint8Array): void {
+    if (!this.#port.session) {
+      this.#keepKeys([...this.#formerKeys.slice(1 - FORMER_KEYS_MAX), { key, ticksLeft: this.#port.silentTicksMax }]);
+      return;
+    }
     if (this.#isOpen) this.#port.emit({ kind: 'expired', id: this.#opened.id });
     else this.#fail('the keys have changed', false);
   }
@@ -155,6 +166,7 @@ export class PeerLink {
   }
 
   tick(): void {
+    if (this.#formerKeys.length > 0) this.#keepKeys(this.#formerKeys.filter((one) => --one.ticksLeft > 0));
     if (this.#silentTicks >= KEEPALIVE_TICKS && this.#isOpen && this.#port.session?.isStalled()) this.#silentTicks = 0;
     if (++this.#silentTicks > this.#port.silentTicksMax) this.#fail('nothing has arrived for too long', false);
     else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send(0, 0, []);
@@ -165,6 +177,11 @@ export class PeerLink {
     this.#isClosed = true;
     this.#connection.destroy();
     this.#port.forget();
+  }
+
+  #keepKeys(former: FormerKey[]): void {
+    this.#formerKeys = former;
+    if (this.#reader) this.#reader.formerKeys = former.map(({ key }) => key);
   }
 
   /** Returns the bytes after the nonce. */
@@ -178,6 +195,7 @@ export class PeerLink {
   #begin(theirs: Uint8Array): void {
     this.#writer = new RecordWriter(this.#port.keys, this.#nonce, theirs);
     this.#reader = new RecordReader(this.#port.keys, theirs, this.#nonce);
+    this.#keepKeys(this.#formerKeys);
     if (this.#port.session) {
       const sendKey = sessionKeyOf(this.#port.keys, this.#nonce, theirs);
       this.#session = { theirNonce: theirs, sendKey, receiveKey: NO_BYTES };

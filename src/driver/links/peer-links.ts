@@ -1,4 +1,4 @@
-import { LINKS_MAX, type LinkCommand, type LinkEvent } from '../../calls/link-port.ts';
+import { LINKS_MAX, type LinkCommand, type LinkEvent, TAKES_NO_LINKS } from '../../calls/link-port.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
@@ -60,11 +60,7 @@ export class PeerLinks {
     this.#owner = owner;
     const { keyring, verifyIncoming, verifyOutgoing, nonces = systemNonces() } = engine.config;
     this.#keys = { keyring, verifyIncoming, verifyOutgoing, nonces };
-    let keyCount = keyring?.size ?? 0;
-    this.#stopFollowingKeys = keyring?.onChange(() => {
-      if (keyring.size < keyCount) this.#expire();
-      keyCount = keyring.size;
-    });
+    this.#stopFollowingKeys = keyring?.onRemoval((key) => this.#expire(key));
   }
 
   run(commands: readonly LinkCommand[]): void {
@@ -112,7 +108,7 @@ export class PeerLinks {
     const found = this.#engine.member(member);
     const layers = this.#engine.sharedLayers(member);
     if (!found || (layers & (1 << LINKS_LAYER)) === 0) {
-      fail('it is not a live member that accepts links');
+      fail(TAKES_NO_LINKS);
       return;
     }
     const { address } = found;
@@ -173,8 +169,8 @@ export class PeerLinks {
     if (code !== REJECT.none) this.#engine.noteStreamError(code, address);
   }
 
-  #expire(): void {
-    for (const link of this.#links.values()) link.expire();
+  #expire(key: Uint8Array): void {
+    for (const link of this.#links.values()) link.expire(key);
     for (const id of this.#handed.keys()) this.#emit({ kind: 'expired', id });
   }
 

@@ -1,7 +1,10 @@
 import type { LayerPort, MemberRef, Places } from '../../protocol/layer.ts';
+import { assert } from '../../util/assert.ts';
 import { entriesOf, entryIdOf, SHORT_BATCH_BYTES_MAX } from '../../wire/batch.ts';
 import { isPlausible } from './combine.ts';
+import type { TreeDelivery } from './delivery.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf } from './interval.ts';
+import type { MemberStreams } from './member-streams.ts';
 import {
   AVOIDED_MAX,
   encodeMessage,
@@ -17,6 +20,7 @@ import type { Silence } from './silence.ts';
 import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
+import { SILENT_MS } from './windows.ts';
 
 /** The wait after each attempt to send to a member that need not forward the message (level ALONE), in ack timeouts. */
 const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
@@ -58,6 +62,12 @@ const PLAIN_BYTES_MAX = 1384;
  * same delegates (see Forwarder) for a message.
  */
 const ASKERS_MAX = 64;
+/**
+ * A receiver is a straggler when it takes STRAGGLER_FACTOR times as long as the median receiver, and STRAGGLER_MS more.
+ * Congestion at the sender delays the median too, so it makes no stragglers.
+ */
+const STRAGGLER_FACTOR = 3;
+const STRAGGLER_MS = 200;
 const NO_BYTES = new Uint8Array(0);
 
 /** A member, or our own program, that waits for our delivery report on the members of our interval at `level`. */
@@ -71,6 +81,8 @@ interface Asker {
 
 export interface ForwarderParts {
   readonly port: LayerPort;
+  readonly delivery: TreeDelivery;
+  readonly streams: MemberStreams;
   readonly silence: Silence;
   readonly timeouts: Timeouts;
   /** How much longer an ack may take because our earlier messages are queued ahead of this one, ms. */
@@ -111,6 +123,9 @@ export class Forwarder {
    * result, and `sum` adds up the results so far. For most members the array stays empty.
    */
   readonly #divided: { open: number; sum: Tally }[] = [];
+  /** Called once when the message waits only for stragglers, so that they do not hold the sender's window. */
+  onStragglers: (() => void) | undefined;
+  #stragglersMs = Number.POSITIVE_INFINITY;
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -215,7 +230,7 @@ export class Forwarder {
     task.isAcked = true;
     if (this.#message.wantsReport)
       this.#plan(task, nowMs + REPORT_WAIT_FACTOR * this.#waitMs(from) * 2 ** asked.requests);
-    else this.#finish(task, NOBODY);
+    else this.#finishAnswered(nowMs, task, NOBODY);
   }
 
   reported(nowMs: number, from: MemberRef, level: number, tally: Tally, attempt: number): void {
@@ -229,7 +244,18 @@ export class Forwarder {
       return;
     }
     this.#noteAnswer(nowMs, task, from, attempt);
-    if (!task.isDone) this.#finish(task, tally);
+    if (!task.isDone) this.#finishAnswered(nowMs, task, tally);
+  }
+
+  #finishAnswered(nowMs: number, task: Task, tally: Tally): void {
+    this.#finish(task, tally);
+    if (!this.onStragglers || this.#unfinished === 0 || 2 * this.#unfinished > this.#tasks.length) return;
+    // Another zone is slower by nature, and the window has to adapt to its link.
+    const isFar = ({ member }: Asked): boolean => this.#isFar(member) && !this.#isStalled(nowMs, member);
+    if (this.isLong && this.#tasks.some(({ isDone, asked }) => !isDone && asked.some(isFar))) return;
+    const lateMs = this.startMs + STRAGGLER_FACTOR * (nowMs - this.startMs) + STRAGGLER_MS;
+    this.#stragglersMs = Math.min(this.#stragglersMs, lateMs);
+    this.dueMs = Math.min(this.dueMs, this.#stragglersMs);
   }
 
   /** Records our own result: our program has received the message, or has answered the request. */
@@ -262,8 +288,12 @@ export class Forwarder {
 
   /** Sends what is due. */
   tick(nowMs: number): void {
-    if (nowMs >= this.#endMs) this.end();
-    this.dueMs = this.isOver ? Number.POSITIVE_INFINITY : this.#endMs;
+    if (nowMs >= this.#endMs) this.end(nowMs);
+    if (nowMs >= this.#stragglersMs) {
+      this.#stragglersMs = Number.POSITIVE_INFINITY;
+      this.onStragglers?.();
+    }
+    this.dueMs = this.isOver ? Number.POSITIVE_INFINITY : Math.min(this.#endMs, this.#stragglersMs);
     let left = SENDS_PER_TURN;
     // The loop may add tasks.
     for (let i = 0; i < this.#tasks.length; i++) {
@@ -292,11 +322,12 @@ export class Forwarder {
   }
 
   /** Gives up on all unfinished tasks, and reports their members as silent. */
-  end(): void {
+  end(nowMs: number): void {
     const { places } = this.#parts.port.view;
     for (const task of this.#tasks) {
       if (task.isDone) continue;
       const [first, end] = rangeOf(places, task.interval);
+      for (const { member } of task.asked) this.#giveUp(nowMs, member);
       const silent = task.single ? 1 : Math.max(0, end - first);
       this.#finish(task, silentTally(silent, ...task.asked.slice(-1).map(({ member }) => member.name)));
     }
@@ -347,7 +378,7 @@ export class Forwarder {
       if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
       const member = places.member(i);
       if (!this.#isReadBy(member) || task.asked.some((one) => one.member === member)) continue;
-      if (!task.isWrittenOff && this.#isLost(member)) continue;
+      if ((!task.isWrittenOff && this.#isLost(member)) || this.#isStalled(nowMs, member)) continue;
       this.#send(nowMs, task, member, interval.level);
       return;
     }
@@ -368,12 +399,22 @@ export class Forwarder {
     } else {
       silence.begins(nowMs, port.view.places.positionOf(member.name));
       silence.noteReported(nowMs, member);
+      this.#giveUp(nowMs, member);
       this.#finish(task, silentTally(1, member.name));
     }
   }
 
+  #giveUp(nowMs: number, member: MemberRef): void {
+    if (!this.request) this.#parts.delivery.gaveUp?.(nowMs, member);
+  }
+
+  /** True when this message needs a stream, and the member has completed none within the timeout. */
+  #isStalled(nowMs: number, member: MemberRef): boolean {
+    return this.isLong && this.#parts.streams.stalledMs(nowMs, member) >= this.#parts.timeouts.streamMs;
+  }
+
   #send(nowMs: number, task: Task, to: MemberRef, level: number): void {
-    const { port } = this.#parts;
+    const { port, streams } = this.#parts;
     if (!port.has(to) || !this.#isReadBy(to)) {
       this.#sendPlain(to);
       this.#finish(task, UNCONFIRMED);
@@ -383,23 +424,24 @@ export class Forwarder {
     const asked = askedOf(task, to);
     const attempt = asked.sentMs.push(nowMs);
     this.#plan(task, nowMs + waitMs * (WAITS_ALONE[attempt - 1] ?? 1));
-    if (asked.isStreaming) return;
     const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const message = this.#message;
     const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
-    // Use a packet for a short message, and for a small batch whose stream failed: batching must not require TCP.
-    if (!this.isLong || (asked.hasStreamFailed && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX)) {
+    const isStalled = this.#isStalled(nowMs, to);
+    // Batching must not require TCP. So a batch that fits is sent in a datagram when its stream is overdue.
+    const isOverdue = isStalled || attempt > 1;
+    if (!this.isLong || (isOverdue && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX))
       port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
-      return;
-    }
+    if (!this.isLong || asked.isStreaming || !streams.begin(nowMs, to, isStalled)) return;
     asked.isStreaming = true;
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
-      asked.hasStreamFailed = problem !== undefined;
+      if (problem !== undefined) return;
+      streams.succeeded(to);
       // The member now has the message. Mark it as working, so that after a lost ack we only request its report, which
       // is cheaper than resending the message.
-      if (problem === undefined) asked.isWorking = true;
+      asked.isWorking = true;
     };
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
   }
@@ -435,7 +477,7 @@ export class Forwarder {
     if (isRequest || isPart) return;
     for (const [index, entry] of (isBatch ? entriesOf(data) : [data]).entries())
       if (entry.length <= PLAIN_BYTES_MAX)
-        this.#parts.port.sendPlainBroadcast(to, entryIdOf(this.id, index), origin, entry);
+        this.#parts.delivery.sendPlain?.(to, entryIdOf(this.id, index), origin, entry);
   }
 
   /** The ack timeout for the member `to`, ms. Without `to`, it is the timeout for a nearby member. */
@@ -528,17 +570,21 @@ export class Forwarder {
       if (!isWrittenOff) this.#dividedAt(task.from).open++;
       this.#plan(task, nowMs);
     }
-    if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(task);
+    if (!isWrittenOff) for (const task of tasks) this.#writeOffIfLost(nowMs, task);
   }
 
-  /** Reports the members of an unreachable zone as silent at once, because waiting would only delay the report. */
-  #writeOffIfLost(task: Task): void {
+  /**
+   * Reports the members of an unreachable zone as silent at once, because waiting would only delay the report. So it
+   * does for a part and a member without TCP, because the next parts wait for that report.
+   */
+  #writeOffIfLost(nowMs: number, task: Task): void {
     const { places } = this.#parts.port.view;
     const [first, end] = task.single ? [0, 1] : rangeOf(places, task.interval);
     const names: string[] = [];
     for (let i = first; i < end; i++) {
       const member = task.single ?? places.member(i);
-      if (!this.#isLost(member)) return;
+      const takesNoParts = this.#message.isPart && this.#parts.streams.stalledMs(nowMs, member) >= SILENT_MS;
+      if (!takesNoParts && !this.#isLost(member)) return;
       if (names.length < NAMES_MAX) names.push(member.name);
     }
     if (names.length === 0) return;
@@ -563,6 +609,7 @@ export class Forwarder {
   }
 
   #finish(task: Task, tally: Tally): void {
+    assert(!task.isDone, 'a task is finished once');
     task.isDone = true;
     this.#unfinished--;
     if (!task.isWrittenOff) this.#report(task, tally);

@@ -1,18 +1,21 @@
-import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { countEntries, cutBatch, entriesOf } from '../../wire/batch.ts';
+import type { BuiltInKind, BuiltInPort } from '../../protocol/built-in.ts';
+import type { Layer, MemberRef } from '../../protocol/layer.ts';
+import { countEntries, entriesOf } from '../../wire/batch.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
 import { COMBINE } from './combine.ts';
+import { plainDelivery, type TreeDelivery } from './delivery.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
 import { ALONE } from './interval.ts';
+import { MemberStreams } from './member-streams.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedReceiver } from './order.ts';
 import { Outgoing, type OwnMessage } from './outgoing.ts';
-import { type ProgramQueue, Receiver, type TreeAnswerRequest } from './receiver.ts';
+import { Receiver, type TreeAnswerRequest } from './receiver.ts';
 import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
@@ -31,6 +34,11 @@ const FORGET_STEP_MS = 100;
 /** Each of our messages in flight adds MESSAGE_MS to the ack timeout, up to QUEUED_MS_MAX in total. */
 const MESSAGE_MS = 2;
 const QUEUED_MS_MAX = 128;
+/**
+ * After a long pause, messages are dropped for this long, ms. They may have waited in the sockets, and their age does
+ * not include that time. A sender retransmits the recent ones.
+ */
+const BACKLOG_READ_MS = 300;
 const FULL = 'too many broadcasts are under way; wait for one of them';
 
 /** Arguments of the command `send`. */
@@ -71,15 +79,15 @@ export interface BroadcastCommands {
  * members (docs/internals/broadcast.md). The engine's thread passes the message on, so it does not matter
  * whether the program is busy.
  */
-export const broadcast: LayerKind<ProgramQueue | undefined> = {
+export const broadcast: BuiltInKind<Broadcast> = {
   id: 5,
   name: 'broadcast',
   limits: { bodyBytes: 260_000, perSecond: 20_000, answers: 256, ackBytes: DIGEST_BYTES_MAX, takesStrangers: true },
-  create: (port, queue) => new Broadcast(port, queue),
+  create: (port) => new Broadcast(port, plainDelivery(port)),
 };
 
 export class Broadcast implements Layer {
-  readonly #port: LayerPort;
+  readonly #port: BuiltInPort;
   readonly #parts: ForwarderParts;
   /**
    * The forwarders, by message id. The map is in order of arrival, not of age: a resent message can be older than
@@ -113,22 +121,24 @@ export class Broadcast implements Layer {
   #askedFromMs = 0;
   dueMs: number | undefined;
 
-  constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered = new OrderedReceiver()) {
+  constructor(port: BuiltInPort, delivery: TreeDelivery, ordered = new OrderedReceiver()) {
     this.#port = port;
     this.#ordered = ordered;
-    this.#receiver = new Receiver(port, queue, ordered);
+    this.#receiver = new Receiver(port, delivery, ordered);
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
       random: () => Math.floor(port.random() * 2 ** 32),
-      mayBatch: () => port.allReadBatches?.(false) === true,
+      mayBatch: () => this.#mayBatch,
       begin: (message) => this.#begin(message),
       progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
       // Leaves attached to this member need the whole message. A receiver passes it to its leaves after reassembling
       // the parts, but the sender never reassembles, so it passes the message on here.
-      uploaded: (id, data) => void port.deliverBroadcast(id, port.self.name, data),
+      uploaded: (id, data) => void delivery.deliver(id, port.self.name, data, false),
     });
     this.#parts = {
       port,
+      delivery,
+      streams: new MemberStreams(),
       silence: new Silence(),
       timeouts: new Timeouts(port.view),
       queuedMs: () => Math.min(QUEUED_MS_MAX, Math.max(0, this.#outgoing.inFlight - 1) * MESSAGE_MS),
@@ -136,12 +146,37 @@ export class Broadcast implements Layer {
     };
   }
 
+  /** Sends a message or a batch of this member's program. */
+  send(
+    nowMs: number,
+    request: BroadcastRequest,
+    answer: (result: BroadcastCommands['send']['answer'] | Error) => void,
+  ): void {
+    this.#nowMs = nowMs;
+    if (request.isBatch) this.#sendBatch(request, answer);
+    else this.#send(request, answer);
+    this.#endTurn();
+  }
+
+  /** Calls `done` when all messages of this member are acknowledged or given up. */
+  whenSent(done: () => void): void {
+    this.#outgoing.whenSent(done);
+  }
+
+  /** Sends all that the windows allow in one turn, because there will be no other. */
+  flush(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#outgoing.proceed(nowMs, Number.POSITIVE_INFINITY);
+  }
+
   command(nowMs: number, ...call: AnyCommand): void {
     const [name, args, answer] = call as Command<BroadcastCommands>;
+    if (name === 'send') {
+      this.send(nowMs, args, answer);
+      return;
+    }
     this.#nowMs = nowMs;
-    if (name === 'send' && args.isBatch) this.#sendBatch(args, answer);
-    else if (name === 'send') this.#send(args, answer);
-    else if (name === 'ask') {
+    if (name === 'ask') {
       const { timeoutMs, ...request } = args;
       this.#ask(request, timeoutMs, answer);
     } else if (name === 'agreement') {
@@ -158,13 +193,17 @@ export class Broadcast implements Layer {
     this.#endTurn();
   }
 
+  get #mayBatch(): boolean {
+    return this.#port.allReadBatches?.(this.#parts.delivery.hasTopics) === true;
+  }
+
   #sendBatch(request: BroadcastRequest, answer: (result: BroadcastCommands['send']['answer'] | Error) => void): void {
     if (countEntries(request.data) === 0) {
       answer(new Error('the batch is malformed'));
       return;
     }
-    const pieces = this.#port.allReadBatches?.(false)
-      ? cutBatch(request.data, this.#outgoing.batchBytesMax)
+    const pieces = this.#mayBatch
+      ? this.#outgoing.cut(request.data)
       : entriesOf(request.data).map((data) => ({ data, count: 0 }));
     const results: (BroadcastResult | undefined)[] = [];
     let left = pieces.length;
@@ -264,7 +303,8 @@ export class Broadcast implements Layer {
     this.#nowMs = nowMs;
     const message = parse(body);
     const isWrong = message?.kind === KIND.message && message.isRequest && parseRequest(message.data) === undefined;
-    if (message === undefined || message.level > ALONE || isWrong) {
+    const isOfUnknownAge = message?.kind === KIND.message && nowMs - this.#port.host.resumedMs < BACKLOG_READ_MS;
+    if (message === undefined || message.level > ALONE || isWrong || isOfUnknownAge) {
       this.#port.refuse();
       return;
     }
@@ -379,7 +419,7 @@ export class Broadcast implements Layer {
 
   #forget(forwarder: Forwarder): void {
     // End the forwarder first, so that whoever waits for its report gets one.
-    forwarder.end();
+    forwarder.end(this.#nowMs);
     this.#forwarders.delete(forwarder.id);
     this.#active.delete(forwarder);
     this.#idle.delete(forwarder);

@@ -1,5 +1,7 @@
+import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
+import { BATCH_ENTRY_BYTES, countEntries, cutBatch } from '../../wire/batch.ts';
 import { COMBINE } from './combine.ts';
 import type { Forwarder } from './forwarder.ts';
 import { idOf } from './id.ts';
@@ -14,6 +16,11 @@ import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 
 /** Maximum number of messages started per turn, so that the engine's timers and sockets are not starved. */
 const STARTS_PER_TURN = 16;
+/**
+ * A burst of up to this many short messages travels in packets. They pass long messages, need no TCP, and are on the
+ * wire at once. Only a longer burst is cheaper on a stream.
+ */
+const BURST_IN_PACKETS_MAX = 64;
 const QUEUES = ['packet', 'stream', 'ordered'] as const;
 
 export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> &
@@ -37,17 +44,19 @@ export interface OutgoingPort {
 type Job = () => boolean;
 
 /**
- * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets and those
- * on streams have separate flow-control windows (windows.ts), so a long message does not delay short ones. Messages
- * that wait for the same window leave as one batch.
+ * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets, those on
+ * streams and those in parts have separate queues and flow-control windows (windows.ts), so a long message does not
+ * delay shorter ones. Messages that wait for the same window leave as one batch.
  */
 export class Outgoing {
   readonly #port: OutgoingPort;
   readonly #packetWindow = new PacketWindow();
   readonly #streamWindow = new StreamWindow();
+  readonly #partWindow = new StreamWindow();
+  readonly #inParts = new Fifo<Job>();
   readonly #byPacket = new Fifo<Job>();
   readonly #byStream = new Fifo<Job>();
-  /** The queue of ordered messages. To keep their order, only its head is ever in #byPacket or #byStream. */
+  /** The queue of ordered messages. To keep their order, only its head is ever in one of the other queues. */
   readonly #ordered = new Fifo<Parcel>();
   /** The newest parcel (batch of messages) in each queue. New messages are added to it while it has room. */
   readonly #last: Partial<Record<(typeof QUEUES)[number], Parcel | undefined>> = {};
@@ -61,6 +70,9 @@ export class Outgoing {
   /** This process's boot id, which is the first half of the id of each of our broadcasts. */
   #bootId: number | undefined;
   #count = 0;
+  /** The parcels that are neither acknowledged nor given up. */
+  #unfinished = 0;
+  #onSent: (() => void) | undefined;
   /** When proceed() must be called next, unless a delivery report arrives earlier. */
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -74,15 +86,25 @@ export class Outgoing {
   }
 
   /**
-   * The size limit of a batch, bytes: half of the stream window, which grows on a fast network, but at least
-   * PART_BYTES.
+   * Cuts a batch into the pieces that travel as one message each. On a stream a piece has up to half of the window,
+   * which grows on a fast network. `count` is 0 for a piece that is a bare message.
    */
-  get batchBytesMax(): number {
-    return Math.max(PART_BYTES, this.#streamWindow.limit / 2);
+  cut(batch: Uint8Array): { data: Uint8Array; count: number }[] {
+    const shortCount = countEntries(batch, (start, end) => end - start <= PACKET_BYTES_MAX);
+    if (shortCount === 0 || shortCount > BURST_IN_PACKETS_MAX)
+      return cutBatch(batch, Math.max(PART_BYTES, this.#streamWindow.limit / 2));
+    return cutBatch(batch, PACKET_BYTES_MAX).map((piece) =>
+      piece.count > 1 ? piece : { data: piece.data.subarray(BATCH_ENTRY_BYTES), count: 0 },
+    );
+  }
+
+  whenSent(done: () => void): void {
+    if (this.#unfinished === 0) done();
+    else this.#onSent = done;
   }
 
   get hasWaiting(): boolean {
-    return this.#byPacket.size + this.#byStream.size > 0;
+    return this.#byPacket.size + this.#byStream.size + this.#inParts.size > 0;
   }
 
   send(post: Post): void {
@@ -94,6 +116,9 @@ export class Outgoing {
     }
     const parcel = new Parcel(post);
     this.#last[queue] = parcel;
+    this.#unfinished++;
+    if (parcel.length <= PACKET_BYTES_MAX && this.#ordered.size < BURST_IN_PACKETS_MAX)
+      parcel.bytesMax = PACKET_BYTES_MAX;
     if (post.isOrdered) this.#ordered.push(parcel);
     if (!post.isOrdered || this.#ordered.size === 1) this.#enqueue(parcel);
   }
@@ -111,8 +136,8 @@ export class Outgoing {
   }
 
   /** Sends as much as the windows allow. */
-  proceed(nowMs: number): void {
-    this.#start(nowMs);
+  proceed(nowMs: number, startsMax = STARTS_PER_TURN): void {
+    this.#start(nowMs, startsMax);
     for (let one = this.#streaming.first; one; one = this.#streaming.first) {
       if (!one.parcel.isStarted && nowMs < one.untilMs) break;
       one.parcel.started();
@@ -121,13 +146,15 @@ export class Outgoing {
     this.dueMs = Math.min(this.dueMs, this.#streaming.first?.untilMs ?? Number.POSITIVE_INFINITY);
   }
 
-  #start(nowMs: number): void {
-    for (let left = STARTS_PER_TURN; left > 0; left--) {
+  #start(nowMs: number, startsMax: number): void {
+    for (let left = startsMax; left > 0; left--) {
       const hasPacket = this.#byPacket.size > 0 && this.#packetWindow.hasCapacity(nowMs);
       const hasStream = this.#byStream.size > 0 && this.#streamWindow.hasCapacity();
+      const hasPart = this.#inParts.size > 0 && this.#partWindow.hasCapacity();
       if (hasPacket && this.#byPacket.first?.()) this.#byPacket.shift();
       if (hasStream && this.#byStream.first?.()) this.#byStream.shift();
-      if (hasPacket || hasStream) continue;
+      if (hasPart && this.#inParts.first?.()) this.#inParts.shift();
+      if (hasPacket || hasStream || hasPart) continue;
       this.dueMs = this.#byPacket.size > 0 ? this.#packetWindow.dueMs : Number.POSITIVE_INFINITY;
       return;
     }
@@ -136,20 +163,28 @@ export class Outgoing {
 
   #enqueue(parcel: Parcel): void {
     if (!parcel.isBatch && parcel.length > PART_BYTES) {
-      this.#byStream.push(this.#upload(parcel));
+      this.#inParts.push(this.#upload(parcel));
       return;
     }
     const isShort = parcel.length <= PACKET_BYTES_MAX;
     if (isShort) parcel.bytesMax = PACKET_BYTES_MAX;
     (isShort ? this.#byPacket : this.#byStream).push(() => {
-      const { wantsReport, isBatch, finished } = parcel;
+      const { wantsReport, isBatch } = parcel;
       const place = this.#placeOf(parcel);
-      this.#begin({ id: this.#nextId(), data: this.#finishParcel(parcel), wantsReport, isBatch, place }, finished);
+      this.#begin({ id: this.#nextId(), data: this.#finishParcel(parcel), wantsReport, isBatch, place }, (tally) =>
+        this.#settle(parcel, tally),
+      );
       if (isBatch && !isShort) this.#streaming.push({ parcel, untilMs: this.#port.nowMs() + STREAM_MIN_MS });
       else parcel.started();
       this.#admitNextAfter(parcel);
       return true;
     });
+  }
+
+  #settle(parcel: Parcel, tally: Tally): void {
+    assert(this.#unfinished-- > 0, 'a parcel is settled once');
+    parcel.finished(tally);
+    if (this.#unfinished === 0) this.#onSent?.();
   }
 
   /** Closes a parcel to further posts, and returns its data. */
@@ -169,10 +204,8 @@ export class Outgoing {
       if (done < total) return;
       const id = idOf(this.#bootId ?? 0, firstCount);
       this.#port.uploaded(id, data);
-      this.ask(
-        { kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(id) },
-        REPORT_MS,
-        parcel.finished,
+      this.ask({ kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(id) }, REPORT_MS, (tally) =>
+        this.#settle(parcel, tally),
       );
       // Admit the next ordered message only now: receivers wait only a few seconds for an earlier message, and an
       // upload may take minutes.
@@ -194,12 +227,18 @@ export class Outgoing {
     const nowMs = this.#port.nowMs();
     const forwarder = this.#port.begin(message);
     const { length } = message.data;
-    const release: Release =
+    let release: Release | undefined =
       length > PACKET_BYTES_MAX
-        ? this.#streamWindow.take(nowMs, length)
+        ? (message.isPart ? this.#partWindow : this.#streamWindow).take(nowMs, length)
         : this.#packetWindow.take(nowMs, forwarder.fanout, message.isRequest === true);
+    const free = (isClean: boolean): void => {
+      release?.(this.#port.nowMs(), isClean);
+      release = undefined;
+      forwarder.onStragglers = undefined;
+    };
+    if (!message.isRequest && !message.isPart) forwarder.onStragglers = () => free(false);
     forwarder.ask(0, (tally) => {
-      release(this.#port.nowMs(), tally.silent === 0);
+      free(tally.silent === 0);
       finished(tally);
     });
   }

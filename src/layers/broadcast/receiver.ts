@@ -1,12 +1,13 @@
-import type { LayerPort } from '../../protocol/layer.ts';
+import type { BuiltInPort } from '../../protocol/built-in.ts';
 import { textOf } from '../../util/bytes.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
-import { encodeProgressEvent, encodeRequestEvent, PROGRESS_ID } from '../events.ts';
 import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';
+import type { TreeDelivery } from './delivery.ts';
 import type { Forwarder } from './forwarder.ts';
+import { History } from './history.ts';
 import type { TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
@@ -20,14 +21,6 @@ export interface TreeAnswerRequest {
   readonly data: Uint8Array;
 }
 
-/** The queue of events between the engine and the program. It drops messages when it is full. */
-export interface ProgramQueue {
-  /** Reserves space for the event with this payload. Returns false when there is none. */
-  reserve(payload: Uint8Array): boolean;
-  /** Releases the reservation, because the event will not come. */
-  cancel(payload: Uint8Array): void;
-}
-
 /** The minimum interval between two progress reports to the program about one message, ms. */
 const PROGRESS_MS = 100;
 /**
@@ -38,8 +31,10 @@ export const REQUEST_IDS_MAX = 65_536;
 
 /** Passes messages and requests to the program, and answers the requests that the engine can answer. */
 export class Receiver {
-  readonly #port: LayerPort;
-  readonly #queue: ProgramQueue | undefined;
+  readonly #port: BuiltInPort;
+  readonly #delivery: TreeDelivery;
+  /** Created with the first message. */
+  #history: History | undefined;
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
   /** The requests that were passed to the program, by their numbers. */
@@ -51,31 +46,36 @@ export class Receiver {
    */
   readonly #awaited = new Map<string, Forwarder>();
   #asked: RecentIds | undefined;
-  #requestCount = PROGRESS_ID;
+  #requestCount = 0;
   #progressMs = 0;
 
-  /** `queue` is undefined when the program handles each event immediately, so that no space has to be reserved. */
-  constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered: OrderedReceiver) {
+  constructor(port: BuiltInPort, delivery: TreeDelivery, ordered: OrderedReceiver) {
     this.#ordered = ordered;
     this.#port = port;
-    this.#queue = queue;
-    this.#assembly = new Assembly(() => port.refuse());
+    this.#delivery = delivery;
+    this.#assembly = new Assembly(() => {
+      port.refuse();
+      delivery.missed?.('');
+    });
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    return Math.min(this.#assembly.dueMs, this.#ordered.dueMs);
+    return Math.min(this.#assembly.dueMs, this.#ordered.dueMs, this.#history?.dueMs ?? Number.POSITIVE_INFINITY);
   }
 
   tick(nowMs: number): void {
     this.#assembly.tick(nowMs);
     this.#ordered.tick(nowMs);
+    this.#history?.tick(nowMs);
   }
 
   /** Handles a newly received message locally. `forwarder` has already passed it on to other members. */
   receive(nowMs: number, forwarder: Forwarder, message: TreeMessage): void {
     const { request } = forwarder;
+    this.#history ??= new History((origin) => this.#delivery.missed?.(origin));
     if (request !== undefined) this.#ask(nowMs, forwarder, request, message.origin);
+    else if (!this.#history.add(nowMs, message.id, message.origin)) this.#confirm(forwarder, true);
     else if (message.isPart) this.#addPart(nowMs, message);
     else
       this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(forwarder, isDelivered));
@@ -98,9 +98,9 @@ export class Receiver {
 
   /** Reports a message's progress to the program. */
   reportProgress(nowMs: number, origin: string, done: number, size: number): void {
-    if (done < size && nowMs - this.#progressMs < PROGRESS_MS) return;
+    if (this.#delivery.hasTopics || (done < size && nowMs - this.#progressMs < PROGRESS_MS)) return;
     this.#progressMs = nowMs;
-    this.#port.emit(encodeProgressEvent(done, size), this.#port.find(origin));
+    this.#port.report({ kind: 'progress', done, size }, this.#port.find(origin)?.name);
   }
 
   #addPart(nowMs: number, message: TreeMessage): void {
@@ -139,18 +139,16 @@ export class Receiver {
     if (place === undefined) pass();
     else if (!this.#ordered.add(nowMs, id, place, data.length, pass)) {
       this.#port.refuse();
+      this.#delivery.missed?.(origin);
       done(false);
     }
   }
 
   #pass(id: string, origin: string, data: Uint8Array, isBatch: boolean): boolean {
     // Our own message causes no event in our program, so it needs no space in the queue.
-    const queue = origin === this.#port.self.name ? undefined : this.#queue;
+    const queue = origin === this.#port.self.name ? undefined : this.#port.host.queue;
     const hasCapacity = queue?.reserve(data) ?? true;
-    const isPassed = isBatch
-      ? this.#port.deliverBatch?.(id, origin, data) === true
-      : this.#port.deliverBroadcast(id, origin, data);
-    if (!isPassed) queue?.cancel(data);
+    if (!this.#delivery.deliver(id, origin, data, isBatch)) queue?.cancel(data);
     return hasCapacity;
   }
 
@@ -173,7 +171,8 @@ export class Receiver {
       }
       forwarder.number = ++this.#requestCount;
       this.#requests.set(forwarder.number, forwarder);
-      this.#port.emit(encodeRequestEvent(forwarder.number, request.text), this.#port.find(origin));
+      const question = { kind: 'question', id: forwarder.number, hasTopic: this.#delivery.hasTopics } as const;
+      this.#port.report(question, this.#port.find(origin)?.name, request.text.slice());
     }
   }
 

@@ -14,8 +14,6 @@ export interface Asked {
   unanswered: number;
   /** True while a stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
   isStreaming: boolean;
-  /** The last stream with the message has failed. */
-  hasStreamFailed?: boolean;
 }
 
 /** An interval, or a single member, to which we have to deliver the message. */

@@ -1,3 +1,4 @@
+import { assert } from '../../util/assert.ts';
 import { PART_BYTES } from './part.ts';
 
 /**
@@ -74,6 +75,7 @@ export class PacketWindow {
   #remove(one: InFlight): void {
     this.#requests.delete(one);
     if (this.#open.delete(one)) this.#packets -= one.packets;
+    assert(this.#open.size > 0 || this.#packets === 0, 'an empty window holds no packets');
   }
 }
 
@@ -92,7 +94,7 @@ const SLOW_MS = 3000;
  * The delay that an unresponsive member adds to a transfer even without congestion, ms. It is subtracted from the
  * measured time of such a transfer.
  */
-const SILENT_MS = 3500;
+export const SILENT_MS = 3500;
 
 /**
  * Congestion control for this member's messages that travel on streams. It adapts the window to how long the messages
@@ -122,6 +124,7 @@ export class StreamWindow {
       // network's capacity.
       const isUsed = 2 * this.#bytes >= this.#limit;
       this.#bytes -= bytes;
+      assert(this.#bytes >= 0, 'a message leaves its window once');
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
       if (tookMs < FAST_MS && isUsed) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
       // Ignore messages that were sent before the window last shrank, because they say nothing about its present size.

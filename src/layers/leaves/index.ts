@@ -1,4 +1,5 @@
-import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { BuiltInKind, BuiltInPort } from '../../protocol/built-in.ts';
+import type { Layer, MemberRef } from '../../protocol/layer.ts';
 import { socketHost } from '../../util/address.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -6,7 +7,6 @@ import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
-import { encodeRequestEvent } from '../events.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
@@ -78,7 +78,7 @@ export interface LeavesCommands {
  *
  * A leaf's request reaches the program as an event: the request's number (f64), then the request.
  */
-export const leaves: LayerKind<LeavesOptions | undefined> = {
+export const leaves: BuiltInKind<Layer, LeavesOptions | undefined> = {
   id: LEAVES_LAYER,
   name: 'leaves',
   // For these rate limits, all leaves together count as one member.
@@ -87,7 +87,7 @@ export const leaves: LayerKind<LeavesOptions | undefined> = {
 };
 
 class Leaves implements Layer {
-  readonly #port: LayerPort;
+  readonly #port: BuiltInPort;
   readonly #leaves: AttachedLeaves;
   readonly #directory: Directory;
   readonly #calls: Calls;
@@ -99,7 +99,7 @@ class Leaves implements Layer {
   #lastRequestId = 0;
   #nowMs = 0;
 
-  constructor(port: LayerPort, secret: Uint8Array | undefined) {
+  constructor(port: BuiltInPort, secret: Uint8Array | undefined) {
     this.#port = port;
     this.#directory = new Directory(port);
     const host = {
@@ -208,7 +208,7 @@ class Leaves implements Layer {
     if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
-    this.#port.emit(encodeRequestEvent(number, text), { name: leaf.name, address: leaf.address.address });
+    this.#port.report({ kind: 'leafRequest', id: number }, leaf.name, text.slice());
   }
 
   /** Returns the leaf that sent this request, or undefined when the request is no longer known. */

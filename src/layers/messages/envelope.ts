@@ -26,6 +26,7 @@ import { ByteWriter } from '../byte-writer.ts';
  *        {"what":"suspicion","name"}        gives the latest report about that member, or null.
  *        {"what":"drain","service","undo"}  gives the number of instances.
  *   5  A request for the program, as a topic frame.
+ *   6  A notice between a publisher and a subscriber: one byte (NOTICE in topics/wire.ts).
  */
 export interface Envelope {
   readonly kind: number;

@@ -1,7 +1,7 @@
-import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { type BuiltInKind, type BuiltInPort, type FeatureEvent, QUEUE_FULL } from '../../protocol/built-in.ts';
+import type { Layer, MemberRef } from '../../protocol/layer.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
-import { encodeRequestEvent } from '../events.ts';
-import type { TopicArrival } from '../topics/index.ts';
+import { isFrame } from '../topics/frame.ts';
 import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
@@ -49,11 +49,9 @@ export interface MessagesCommands {
 
 /**
  * Carries a program's messages to single members. There are two kinds: messages of send(), which this layer protects
- * against replay, and requests, which the receiver answers. Its commands are `ask`, `answer`, `sendTopic`,
- * `declaredDead` and `savesKeys`. Another member's request reaches the program as an event with its id (f64), its
- * subject (u8) and the data.
+ * against replay, and requests, which the receiver answers.
  */
-export const messages: LayerKind<KeyAccess | undefined> = {
+export const messages: BuiltInKind<Layer, KeyAccess | undefined> = {
   id: 3,
   name: 'messages',
   limits: { bodyBytes: 20 * 1048576, perSecond: 100_000, answers: 64, takesStrangers: true },
@@ -61,7 +59,7 @@ export const messages: LayerKind<KeyAccess | undefined> = {
 };
 
 class Messages implements Layer {
-  readonly #port: LayerPort;
+  readonly #port: BuiltInPort;
   readonly #senders: Senders;
   readonly #asker: Asker;
   readonly #answerer: Answerer;
@@ -77,7 +75,7 @@ class Messages implements Layer {
   /** A random offset that is added to the engine's time to get the `sentMs` of our envelopes. */
   #clockMs: number | undefined;
 
-  constructor(port: LayerPort, access: KeyAccess = {}) {
+  constructor(port: BuiltInPort, access: KeyAccess = {}) {
     this.#port = port;
     const keys = new KeySteps(access);
     this.#keys = keys;
@@ -117,6 +115,10 @@ class Messages implements Layer {
 
   wrap(nowMs: number, { name }: MemberRef, payload: Uint8Array): Uint8Array {
     return encodeEnvelope(this.#envelope(nowMs, ENVELOPE.message, name, this.#randomId(), payload));
+  }
+
+  isForProgram([kind]: Uint8Array): boolean {
+    return kind === ENVELOPE.message || kind === ENVELOPE.topicMessage;
   }
 
   written(nowMs: number, to: MemberRef, done: () => void): void {
@@ -176,15 +178,14 @@ class Messages implements Layer {
     else {
       const from = by.name === envelope.from ? by : this.#port.find(envelope.from);
       if (!from || !isNew) this.#port.refuse();
-      else if (envelope.kind === ENVELOPE.topicMessage) this.#deliverTopic({ from, frame: envelope.data, isReliable });
+      else if (envelope.kind === ENVELOPE.topicMessage) this.#deliverTopic(from.name, envelope.data, isReliable);
       else this.#port.deliver(from, envelope.data, isReliable);
     }
   }
 
-  #deliverTopic(arrival: TopicArrival): void {
-    this.#port.callLayer('topics', 'deliver', arrival, (problem) => {
-      if (problem instanceof Error) this.#port.refuse();
-    });
+  #deliverTopic(from: string, frame: Uint8Array, isReliable: boolean): void {
+    if (isFrame(frame)) this.#port.report({ kind: 'topic', via: isReliable ? 'stream' : 'packet' }, from, frame);
+    else this.#port.refuse();
   }
 
   /** Sends a message with a topic. `answer` gets the reason if that fails, and otherwise undefined. */
@@ -196,8 +197,9 @@ class Messages implements Layer {
     const member = this.#port.find(to);
     if (member === undefined) answer('it is no longer a member');
     else if (to === this.#port.self.name) {
-      this.#deliverTopic({ from: member, frame, isReliable });
-      answer(undefined);
+      const isRefused = isReliable && this.#port.host.queue?.accepts(frame.length) === false;
+      if (!isRefused) this.#deliverTopic(to, frame, isReliable);
+      answer(isRefused ? QUEUE_FULL : undefined);
     } else {
       const done = (problem: string | undefined): void => {
         if (problem !== undefined || !isReliable) answer(problem);
@@ -206,7 +208,7 @@ class Messages implements Layer {
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
       const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);
-      this.#port.send(member, encodeEnvelope(envelope), { isReliable, done });
+      this.#port.send(member, encodeEnvelope(envelope), { isReliable, isRefusable: true, done });
     }
   }
 
@@ -237,11 +239,24 @@ class Messages implements Layer {
 
   #emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean {
     const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
-    if (member) this.#port.emit(encodeRequestEvent(id, data, requestKind), member);
+    if (member)
+      this.#port.report(
+        featureOf(id, requestKind),
+        from,
+        requestKind === REQUEST_KIND.declaredDead ? NO_DATA : data.slice(),
+      );
     return member !== undefined;
   }
 
   #randomId(): number {
     return Math.floor(this.#port.random() * 2 ** 21) * 2 ** 32 + Math.floor(this.#port.random() * 2 ** 32);
   }
+}
+
+function featureOf(id: number, requestKind: number): FeatureEvent {
+  if (requestKind === REQUEST_KIND.declaredDead) return { kind: 'rejoined' };
+  const hasTopic = requestKind === REQUEST_KIND.topic;
+  return hasTopic || requestKind === REQUEST_KIND.program
+    ? { kind: 'question', id, hasTopic }
+    : { kind: 'request', id, requestKind };
 }

@@ -6,7 +6,15 @@ import { ByteWriter } from '../byte-writer.ts';
  * application's thread. `declaredDead` tells this member that the sender had declared it dead; the engine acknowledges
  * that notice itself.
  */
-export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
+export const REQUEST_KIND = {
+  program: 0,
+  keys: 1,
+  services: 2,
+  declaredDead: 3,
+  operator: 4,
+  topic: 5,
+  routing: 6,
+} as const;
 
 /** How a member has answered. */
 export const OUTCOME = {

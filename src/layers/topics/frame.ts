@@ -25,26 +25,3 @@ export function parseFrame(bytes: Uint8Array): TopicFrame | undefined {
   const end = 1 + (bytes[0] as number);
   return { topic: textOf(bytes.subarray(1, end)), data: bytes.subarray(end) };
 }
-
-/**
- * The kinds of event that this layer encodes as `0 | kind u8 | body`. For `packet` and `stream`, the body is a frame.
- * For `tree`, it is a request or progress event, as in the layer `broadcast`.
- *
- * A received broadcast has no such header. Its event is the bare frame, which avoids a copy.
- */
-const EVENT_KINDS = ['tree', 'packet', 'stream'] as const;
-type EventKind = (typeof EVENT_KINDS)[number];
-
-export interface TopicEvent {
-  readonly kind: EventKind | 'broadcast';
-  readonly body: Uint8Array;
-}
-
-export function encodeTopicEvent(kind: EventKind, body: Uint8Array): Uint8Array {
-  return concatBytes([Uint8Array.of(0, EVENT_KINDS.indexOf(kind)), body]);
-}
-
-export function decodeTopicEvent(event: Uint8Array): TopicEvent {
-  if (event[0] !== 0) return { kind: 'broadcast', body: event };
-  return { kind: EVENT_KINDS[event[1] as number] as EventKind, body: event.subarray(2) };
-}

@@ -1,7 +1,7 @@
-import type { Layer, LayerKind, LayerPort, MemberRef, ZoneView } from '../../protocol/layer.ts';
+import type { BuiltInKind, BuiltInPort } from '../../protocol/built-in.ts';
+import type { Layer, MemberRef, ZoneView } from '../../protocol/layer.ts';
 import { HASH_START, hash32 } from '../../util/hash.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
-import { encodeZoneEvent } from '../events.ts';
 import { LinkInquiry } from './inquiry.ts';
 import {
   encodeHeartbeat,
@@ -52,7 +52,7 @@ export interface ZonesCommands {
  * counts, and takes the shortest round trip and the shortest lag that they report. A member that has just joined also
  * asks them once, to learn which zones are already lost.
  */
-export const zones: LayerKind<undefined> = {
+export const zones: BuiltInKind = {
   id: 6,
   name: 'zones',
   limits: { bodyBytes: ZONE_MESSAGE_BYTES_MAX, perSecond: 100, answers: 1 },
@@ -61,7 +61,7 @@ export const zones: LayerKind<undefined> = {
 };
 
 class ZoneWatch implements Layer {
-  readonly #port: LayerPort;
+  readonly #port: BuiltInPort;
   readonly #zones: ZoneView;
   /** The links by zone name. Our own zone has an entry too, for its other relays. */
   readonly #links = new Map<string, ZoneLink>();
@@ -75,7 +75,7 @@ class ZoneWatch implements Layer {
    */
   dueMs: number | undefined;
 
-  constructor(port: LayerPort) {
+  constructor(port: BuiltInPort) {
     this.#port = port;
     this.#zones = port.zones as ZoneView;
     this.dueMs = Math.ceil(port.random() * HEARTBEAT_MS);
@@ -242,7 +242,7 @@ class ZoneWatch implements Layer {
     this.#port.gossip(encodeZoneState({ linkEpoch, zone }));
     if (isLost) this.#zones.lost.add(zone);
     else this.#zones.lost.delete(zone);
-    if (isLost !== wasLost) this.#port.emit(encodeZoneEvent(zone, isLost));
+    if (isLost !== wasLost) this.#port.report({ kind: 'zone', zone, isLost });
   }
 
   #exchangeIfDue(nowMs: number, zone: string, rank: number): void {

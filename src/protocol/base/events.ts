@@ -23,7 +23,8 @@ export function isBatchEvent(event: GossipEvent): event is PayloadEvent & { read
 export function splitBatch(event: PayloadEvent): GossipEvent[] {
   const { from } = event;
   const entries = entriesOf(event.payload);
-  if (event.type === 'layer') return entries.map((payload) => ({ type: 'layer', layer: event.layer, from, payload }));
+  if (event.type === 'layer')
+    return entries.map((payload) => ({ type: 'layer', layer: event.layer, from, payload, feature: event.feature }));
   return entries.map((payload) => ({ type: 'message', from, address: event.address, payload, via: event.via }));
 }
 

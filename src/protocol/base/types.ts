@@ -1,6 +1,7 @@
 import type { Address } from '../../util/address.ts';
 import type { Status } from '../../wire/constants.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
+import type { FeatureEvent } from '../built-in.ts';
 
 /** A member at one moment. A plain value: later changes do not appear in it. */
 export interface MemberInfo {
@@ -74,6 +75,8 @@ export type GossipEvent =
       readonly layer: string;
       readonly from: string;
       readonly payload: Uint8Array;
+      /** @internal Set by hearsay's own layers. */
+      readonly feature?: FeatureEvent | undefined;
       /** @internal True when the payload is a batch of several messages (see splitBatch()). */
       readonly isBatch?: boolean;
     }

@@ -4,6 +4,7 @@ import { bytesOf, concatBytes, keepable } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EXT, MESSAGING_BIT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
+import type { BuiltInLayer, BuiltInPort } from '../built-in.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import type { ZoneScope } from '../table/scope.ts';
@@ -61,10 +62,13 @@ export interface LayerCarrier extends ZoneActions {
   gossipPlain(payload: Uint8Array, done: () => void): void;
 }
 
+/** Calls a layer on behalf of a command. It calls `answer` at most once, now or later. */
+export type LayerStep<L = Layer> = (layer: L, answer: (value: unknown) => void) => void;
+
 /** A layer and the engine's data about it. */
 interface Running {
   readonly kind: LayerKind<never>;
-  layer: Layer | undefined;
+  layer: BuiltInLayer | undefined;
   /** Number of messages from each member in the second that began at `secondMs`. */
   readonly taken: Map<number, number>;
   /**
@@ -321,7 +325,7 @@ export class Layers {
   }
 
   /** Calls a command of a layer. Throws ERR_LAYER_UNKNOWN. */
-  command(nowMs: number, layer: string, name: string, args: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, layer: string, step: LayerStep, answer: (value: unknown) => void): void {
     const running = this.#running.find(({ kind }) => kind.name === layer);
     if (running === undefined) {
       throw new HearsayError(
@@ -335,11 +339,19 @@ export class Layers {
       isAnswered = true;
       answer(value);
     };
-    if (running.layer?.command === undefined) once(new Error(`layer ${layer} takes no commands or was stopped`));
-    else {
-      this.#call(nowMs, running, (it) => it.command?.(nowMs, name, args, once));
-      if (running.layer === undefined) once(new Error(`layer ${layer} was stopped`));
-    }
+    this.#call(nowMs, running, (it) => step(it, once));
+    if (running.layer === undefined) once(new Error(`layer ${layer} was stopped`));
+  }
+
+  onResumed(nowMs: number): void {
+    this.#context.host.resumedMs = nowMs;
+    for (const running of this.#running)
+      if (running.kind.id < PROGRAM_ID_MIN) this.#call(nowMs, running, (layer) => layer.resumed?.());
+  }
+
+  /** True when a layer's message (id byte and body) carries a message of send(). */
+  isForProgram(message: Uint8Array): boolean {
+    return this.#byId[message[0] ?? STATE_BIT]?.layer?.isForProgram?.(message.subarray(1)) === true;
   }
 
   /** The timer of a layer has fired. */
@@ -385,7 +397,7 @@ export class Layers {
   }
 
   /** Calls a layer. If it throws or takes too long, it is never called again. */
-  #call<T>(nowMs: number, running: Running, step: (layer: Layer) => T): T | undefined {
+  #call<T>(nowMs: number, running: Running, step: (layer: BuiltInLayer) => T): T | undefined {
     const { layer } = running;
     if (layer === undefined) return undefined;
     if (running.kind.limits.ackBytes) this.isAckStale = true;
@@ -487,11 +499,14 @@ export class Layers {
     this.#carrier.send(slot, messageOf(running.kind.id, body), options);
   }
 
-  #port(running: Running): LayerPort {
+  #port(running: Running): BuiltInPort {
     const { config, emit, prng, members, stats, timers } = this.#context;
     const refs = this.#refs;
     const readsBatches = (slot: number): boolean => (members.layers(slot) & MESSAGING_BIT) !== 0;
     return {
+      host: this.#context.host,
+      report: (feature, from = '', payload = NO_BYTES, isBatch = false) =>
+        emit({ type: 'layer', layer: running.kind.name, from, payload, feature, isBatch }),
       zones: this.#zones,
       get self(): MemberRef {
         return refs.at(members.selfSlot);
@@ -551,7 +566,7 @@ export class Layers {
       dismiss: (unknownSender) => members.noteVouched(unknownSender.address, false),
       callLayer: (layer, command, args, answer) => {
         try {
-          this.command(timers.nowMs, layer, command, args, answer);
+          this.command(timers.nowMs, layer, namedCommand(timers.nowMs, layer, command, args), answer);
         } catch (error) {
           answer(error);
         }
@@ -573,6 +588,14 @@ export class Layers {
   #emit({ kind }: Running, payload: Uint8Array, from: MemberRef | undefined): void {
     this.#context.emit({ type: 'layer', layer: kind.name, from: from?.name ?? '', payload });
   }
+}
+
+/** The step that calls Layer.command(). */
+export function namedCommand(nowMs: number, layer: string, name: string, args: unknown): LayerStep {
+  return (it, answer) =>
+    it.command
+      ? it.command(nowMs, name, args, answer)
+      : answer(new Error(`layer ${layer} takes no commands or was stopped`));
 }
 
 function messageOf(id: number, body: Uint8Array): Uint8Array {

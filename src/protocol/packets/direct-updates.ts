@@ -1,5 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import { encodeCompound } from '../../wire/compound.ts';
+import { STATUS } from '../../wire/constants.ts';
 import { encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
@@ -14,6 +15,9 @@ export const UPDATE_BYTES_MAX = 2304;
 const parts = new Uint8Array(UPDATE_BYTES_MAX);
 /** How many members receive our leave directly. */
 const GOODBYES = 16;
+/** So do up to LEAVING_MAX members that have left within LEAVING_MS. */
+const LEAVING_MAX = 128;
+const LEAVING_MS = 10_000;
 
 /** Writes a message at `at`, and returns its end. */
 type Encode = (out: Uint8Array, at: number) => number;
@@ -102,8 +106,12 @@ export class DirectUpdates {
     const { kernels, members, scope, self } = this.#context;
     const { table } = kernels;
     const count = scope.sample(nowMs, GOODBYES, PICK.alive | PICK.suspect, 0, -1);
-    for (let i = 0; i < count; i++) {
-      const slot = pickedSlot(table, i);
+    const living = Array.from({ length: count }, (_, i) => pickedSlot(table, i));
+    // A member that has just left may still be running. It gets no gossip, and would take our silence for a failure.
+    const isLeaving = (slot: number): boolean =>
+      members.status(slot) === STATUS.left && nowMs - members.statusSinceMs(slot) < LEAVING_MS && !members.isSelf(slot);
+    const leaving = self.isFast ? members.slots().filter(isLeaving).slice(0, LEAVING_MAX) : [];
+    for (const slot of [...living, ...leaving]) {
       if (!members.hasAddress(slot)) continue;
       this.#notify(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
     }

@@ -2,6 +2,7 @@ import type { Address } from '../../util/address.ts';
 import { concatBytes, totalLength } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, START_BIT } from '../../wire/constants.ts';
+import { remoteErrorOf } from '../../wire/decode.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
 import { CRC_HEADER_BYTES } from '../../wire/packet.ts';
 import { encodeRumor, type Rumor, rumorPrefixBytes } from '../../wire/rumor.ts';
@@ -103,7 +104,7 @@ export class Unicast {
     to: Address,
     slot: number,
     payload: Uint8Array,
-    { isDense = false, tail, done }: UnicastOptions,
+    { isDense = false, isRefusable = false, tail, done }: UnicastOptions,
   ): void {
     const { config, self } = this.#context;
     const from = config.extensions ? self.name : undefined;
@@ -113,7 +114,9 @@ export class Unicast {
       return concatBytes([header.subarray(0, encodeUserHeader(header, 0, totalLength(body), from, type)), ...body]);
     };
     const link =
-      type === MESSAGE.layer && slot >= 0 ? this.#streams.linkMessage(slot, payload, tail, isDense) : undefined;
+      type === MESSAGE.layer && slot >= 0 && !isRefusable
+        ? this.#streams.linkMessage(slot, payload, tail, isDense)
+        : undefined;
     // Encode now, because the caller may reuse the payload. With `link` that can wait: linkMessage() has made a copy.
     const message = link ? undefined : encode();
     this.#streams.start({
@@ -123,7 +126,7 @@ export class Unicast {
       deadlineMs: nowMs + config.tcpTimeoutMs,
       link,
       message: () => message ?? encode(),
-      finish: (_, reply, error) => done?.(reply === undefined ? error : undefined),
+      finish: (_, reply, error) => done?.(reply === undefined ? error : remoteErrorOf(reply)),
     });
   }
 }

@@ -5,8 +5,10 @@ import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
+import { errorMessage } from '../../wire/stream.ts';
 import { countReject, countUnverified } from '../base/stats.ts';
 import type { WantedState } from '../base/types.ts';
+import { QUEUE_FULL } from '../built-in.ts';
 import type { Layers } from '../layer-runner/layers.ts';
 import type { Context } from '../table/context.ts';
 import type { DeltaSync } from './delta-sync.ts';
@@ -49,11 +51,9 @@ export class Acceptor {
       case MESSAGE.pushPull:
         return this.#pushPull.answer(nowMs, message, mayDefer);
       case MESSAGE.user:
-        this.#user(from, message);
-        return undefined;
+        return this.#user(from, message);
       case MESSAGE.layer:
-        this.#layer(nowMs, from, message);
-        return undefined;
+        return this.#layer(nowMs, from, message);
       case MESSAGE.ping:
         return this.#ping(message, from, local);
       case MESSAGE.sync:
@@ -64,9 +64,10 @@ export class Acceptor {
     }
   }
 
-  #user(from: Address, message: Uint8Array): void {
+  #user(from: Address, message: Uint8Array): Uint8Array | undefined {
     const unicast = this.#open(message);
-    if (unicast === undefined || unicast.payload.length === 0) return;
+    if (unicast === undefined || unicast.payload.length === 0) return undefined;
+    if (!this.#hasRoomFor(unicast.payload)) return errorMessage(QUEUE_FULL);
     this.#context.stats.userMessagesReceived++;
     this.#context.emit({
       type: 'message',
@@ -75,14 +76,23 @@ export class Acceptor {
       payload: keepable(unicast.payload),
       via: 'stream',
     });
+    return undefined;
   }
 
-  #layer(nowMs: number, from: Address, message: Uint8Array): void {
+  #layer(nowMs: number, from: Address, message: Uint8Array): Uint8Array | undefined {
     const unicast = this.#open(message);
-    if (unicast === undefined) return;
+    if (unicast === undefined) return undefined;
+    if (this.#layers.isForProgram(unicast.payload) && !this.#hasRoomFor(unicast.payload))
+      return errorMessage(QUEUE_FULL);
     const slot = this.#context.members.find(bytesOf(this.#sender(unicast.claimed, from)));
     if (slot < 0 && !this.#layers.takesStrangers(unicast.payload)) countUnverified(this.#context.stats);
     else this.#layers.receive(nowMs, slot, unicast.payload, true);
+    return undefined;
+  }
+
+  /** A sender takes the clean end of its stream as proof of delivery, so a message without space needs an answer. */
+  #hasRoomFor({ length }: Uint8Array): boolean {
+    return this.#context.host.queue?.accepts(length) ?? true;
   }
 
   /** Extracts the payload of a message, and the name that its sender claims. */

@@ -1,8 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
-import { textOf } from '../../util/bytes.ts';
-import { MESSAGE } from '../../wire/constants.ts';
-import { decodeMessage } from '../../wire/decode.ts';
+import { remoteErrorOf } from '../../wire/decode.ts';
 import { type PushPullHead, parsePushPull } from '../../wire/stream-body.ts';
 import { pushPullScaleMs } from '../base/math.ts';
 import { countReject } from '../base/stats.ts';
@@ -378,9 +376,8 @@ export class PushPull {
    * is called. If `report` gets a problem, no part of the message was applied.
    */
   merge(nowMs: number, message: Uint8Array, from: Address, join: boolean, source: number, report: MergeReport): void {
-    if (message[0] === MESSAGE.error) {
-      const decoded = decodeMessage(message);
-      const text = typeof decoded === 'object' && decoded.type === 'error' ? textOf(decoded.text) : 'unreadable';
+    const text = remoteErrorOf(message);
+    if (text !== undefined) {
       report(nowMs, `remote error: ${text}`);
       return;
     }

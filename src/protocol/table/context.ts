@@ -9,6 +9,7 @@ import type { Self } from '../base/self.ts';
 import type { EngineStats } from '../base/stats.ts';
 import type { Timers } from '../base/timers.ts';
 import type { GossipEvent, MemberEventName } from '../base/types.ts';
+import type { Host } from '../built-in.ts';
 import type { FarthestMember } from './farthest-member.ts';
 import type { JoinBurst } from './join-burst.ts';
 import type { Scope } from './scope.ts';
@@ -24,6 +25,7 @@ import type { ZoneTraffic } from './zone-traffic.ts';
  */
 export interface Context {
   readonly config: EngineConfig;
+  readonly host: Host;
   readonly kernels: EngineKernels;
   readonly members: TableView;
   readonly self: Self;

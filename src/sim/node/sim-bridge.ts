@@ -7,20 +7,22 @@ import type {
   RuntimeHello,
   RuntimeSink,
 } from '../../cluster/bridge/bridge.ts';
-import { type ClusterStats, statsOfEngine } from '../../cluster/bridge/stats.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import type { SharedTableReader } from '../../cluster/members/shared-table.ts';
-import { CommandRunner } from '../../cluster/runtime/command-runner.ts';
+import { RuntimeCore } from '../../cluster/runtime/core.ts';
+import { runMapCommands } from '../../cluster/runtime/map-commands.ts';
+import { OperatorWarnings } from '../../cluster/runtime/operator-warnings.ts';
 import { HandedLinks, type Handover } from '../../driver/links/handed-links.ts';
 import type { LinkStream } from '../../driver/links/peer-link.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
+import type { NodeDriver } from '../../driver/node-driver.ts';
+import type { MapCommand } from '../../layers/maps.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
-import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { systemNonces } from '../../wire/crypto.ts';
-import { Keyring } from '../../wire/keyring.ts';
 import type { NodeEnvironment } from './node-environment.ts';
+import type { SimMaps } from './sim-maps.ts';
 import type { SimNode } from './sim-node.ts';
 import { resolveSeeds } from './sim-seeds.ts';
 
@@ -31,7 +33,13 @@ const LOCAL_CALL_MS = 0.1;
 export function openCluster(node: SimNode, environment: NodeEnvironment, driveMaps: () => MapDriver): Cluster {
   const { keyring, label, extensions } = node.engine.config;
   return Cluster[ATTACH]({
-    settings: { name: node.name, keys: keyring?.keys ?? [], label, tuning: { extensions } },
+    settings: {
+      name: node.name,
+      keys: keyring?.keys ?? [],
+      label,
+      tuning: { extensions },
+      publishQueueBytes: node.eventLimits?.messageBytes,
+    },
     clock: environment.clock,
     logger: node.logger,
     openBridge: (sink) => {
@@ -39,47 +47,65 @@ export function openCluster(node: SimNode, environment: NodeEnvironment, driveMa
       node.link = bridge;
       return bridge;
     },
-    driveMaps,
+    openMaps: () => {
+      driveMaps();
+      const maps = node.maps as SimMaps;
+      maps.hasCluster = true;
+      return maps;
+    },
   });
 }
 
 /**
- * Connects a Cluster with the engine of a simulated node, as NodeRuntime does for a real one. It belongs to one process
+ * Connects a Cluster with its RuntimeCore, as the message port of a worker thread does. It belongs to one process
  * of the node. After a crash it reports nothing and answers nothing, because the program is dead too.
  */
 export class SimBridge implements Bridge {
   readonly hello: RuntimeHello;
   readonly arenas = undefined;
   readonly #node: SimNode;
-  readonly #engine: GossipEngine;
+  readonly #driver: NodeDriver;
   readonly #members: SharedTableReader;
   readonly #environment: NodeEnvironment;
-  readonly #sink: RuntimeSink;
-  readonly #commands: CommandRunner;
+  readonly #core: RuntimeCore;
   readonly #links: HandedLinks;
-  #events: GossipEvent[] = [];
-  #isWaking = false;
+  /** The batches of events that are on their way to the program. */
+  readonly #posted: (() => void)[] = [];
   #isOver = false;
 
   constructor(node: SimNode, environment: NodeEnvironment, sink: RuntimeSink) {
     this.hello = { name: node.name, backend: node.backend, packets: 'custom', joined: 0 };
     this.#node = node;
-    this.#engine = node.engine;
+    this.#driver = node.driver;
     this.#members = node.table;
     this.#environment = environment;
-    this.#sink = sink;
-    this.#commands = new CommandRunner({
-      engine: node.engine,
-      keyring: node.engine.config.keyring ?? Keyring.create([], new Uint8Array(0)),
-      clock: environment.clock,
-      turn: (step) => environment.turn(step),
+    const { keyring, label, nonces = systemNonces() } = node.engine.config;
+    const { clock } = environment;
+    // Most simulations provoke the engine's warnings on purpose, so only a node with a logger gets them.
+    const warnings = new OperatorWarnings(
+      { log: (...line) => node.logger && sink.log(...line) },
+      { name: node.name, keys: keyring?.keys ?? [], label, seeds: [], rejoinIntervalMs: 0 },
+      node.address,
+      { now: clock.now, isOwnIp: () => true },
+    );
+    warnings.begin();
+    this.#core = new RuntimeCore({
+      driver: node.driver,
+      rejoiner: node.rejoiner,
+      warnings,
+      sink: {
+        events: (events, taken) => this.#post(() => sink.events(events as GossipEvent[], taken)),
+        peerLinks: (events) => this.#toProgram(() => sink.peerLinks(events)),
+      },
+      clock,
+      limits: node.eventLimits,
+      backend: node.backend.name,
+      packets: this.hello.packets,
       resolve: async (seeds) => resolveSeeds(seeds, node.address, environment.addressOf),
-      renewLeases: (request) => node.driver.renewLeases(request),
-      stats: () => this.#stats(),
-      leaving: () => node.rejoiner.stop(),
+      transportStats: () => node.traffic,
+      handOver: (link, connection) => this.#handOver(link, connection),
       stop: async () => this.#stop(),
     });
-    const { keyring, nonces = systemNonces() } = node.engine.config;
     this.#links = new HandedLinks({
       clock: environment.clock,
       keys: () => ({ keyring, verifyIncoming: true, verifyOutgoing: true, nonces }),
@@ -87,15 +113,13 @@ export class SimBridge implements Bridge {
       toEngine: (commands) => node.driver.links?.run(commands),
       toCalls: (events) => sink.peerLinks(events),
     });
-    node.driver.linkOwner = {
-      deliver: (events) => this.#toProgram(() => sink.peerLinks(events)),
-      handOver: (link, connection) => this.#handOver(link, connection),
-    };
     // Emit a 'join' for each live member that the node already knows, as a real Cluster does after Cluster.start().
+    const known: GossipEvent[] = [];
     for (const member of this.#members.read()) {
-      if (member.status === STATUS.alive || member.status === STATUS.suspect) this.onEvent({ type: 'join', member });
-      if (member.status === STATUS.suspect) this.onEvent({ type: 'suspect', member });
+      if (member.status <= STATUS.suspect) known.push({ type: 'join', member });
+      if (member.status === STATUS.suspect) known.push({ type: 'suspect', member });
     }
+    this.#core.replay(known);
   }
 
   get clock(): NodeEnvironment['clock'] {
@@ -106,7 +130,7 @@ export class SimBridge implements Bridge {
     name: K,
     ...args: RuntimeCommands[K]['args']
   ): Promise<RuntimeCommands[K]['answer']> {
-    if (!this.#isOver) return this.#environment.clock.during(this.#commands.call(name, ...args));
+    if (!this.#isOver) return this.#environment.clock.during(this.#core.commands.call(name, ...args));
     // The process has crashed. Let leave() and stop() succeed, because tests call them to clean up. All other calls
     // never return.
     return name === 'leave' || name === 'stop'
@@ -116,6 +140,14 @@ export class SimBridge implements Bridge {
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
     if (!this.#isOver) this.#links.run(commands);
+  }
+
+  driveMaps(commands: readonly MapCommand[]): void {
+    runMapCommands(this.#driver, commands);
+  }
+
+  barrier(run: () => void): void {
+    this.#environment.clock.soon(run);
   }
 
   /** Runs a step of the program. While the program's event loop is blocked, the step is queued instead. */
@@ -167,21 +199,12 @@ export class SimBridge implements Bridge {
 
   /** The engine has reported an event. */
   onEvent(event: GossipEvent): void {
-    if (event.type === 'done') {
-      this.#commands.onDone(event);
-      this.#environment.onInput();
-      return;
-    }
-    // Do not pass on the messages of the maps layer. SimMaps gets them directly from the node.
-    if (event.type === 'layer' && event.layer === 'maps') return;
-    if (event.type === 'conflict')
-      void this.#commands.isConflictReal(event).then((isReal) => isReal && this.#add(event));
-    else this.#add(event);
+    this.#core.onEvent(event);
+    if (event.type === 'done') this.#environment.onInput();
   }
 
-  #add(event: GossipEvent): void {
-    this.#events.push(event);
-    this.#wake();
+  onTurnEnd(): void {
+    this.#core.onTurnEnd();
   }
 
   /** Ends the bridge when the node's process ends. */
@@ -189,39 +212,14 @@ export class SimBridge implements Bridge {
     this.#isOver = true;
   }
 
-  #wake(): void {
-    if (this.#isWaking) return;
-    this.#isWaking = true;
-    this.#environment.clock.soon(() => this.#deliver());
-  }
-
-  #deliver(): void {
-    this.#isWaking = false;
-    try {
-      for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) {
-        this.#sink.events([event], () => {});
-      }
-    } finally {
-      // Continue even when a listener has thrown, because the others still need their events.
-      if (this.#events.length > 0) this.#wake();
-    }
+  #post(deliver: () => void): void {
+    this.#posted.push(deliver);
+    this.#environment.clock.soon(() => this.#posted.shift()?.());
   }
 
   #stop(): void {
-    this.#deliver();
-    this.#commands.close();
+    while (this.#posted.length > 0) this.#posted.shift()?.();
+    this.#core.stop();
     this.#environment.stop();
-  }
-
-  #stats(): ClusterStats {
-    return {
-      backend: this.hello.backend.name,
-      packets: this.hello.packets,
-      uptimeMs: Math.floor(this.#environment.clock.now()),
-      ...statsOfEngine(this.#engine),
-      transport: { ...this.#node.traffic },
-      // These are always 0, because a simulated program consumes its events at once.
-      events: { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 },
-    };
   }
 }

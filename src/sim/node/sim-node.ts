@@ -4,6 +4,7 @@ import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Logger } from '../../cluster/events/logger.ts';
 import { SharedTableReader } from '../../cluster/members/shared-table.ts';
+import type { EventLimits } from '../../cluster/runtime/event-outbox.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
@@ -68,7 +69,9 @@ export class SimNode {
   /** The Cluster of the current process, once Simulation.cluster() has created it. */
   cluster: Cluster | undefined;
   /** @internal The bridge to the node's Cluster, when it has one. */
-  link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
+  link: (EventSink & { readonly clock: Clock; onTurnEnd(): void; end(): void }) | undefined;
+  /** @internal Smaller queues for its Cluster, which a trial can fill. Set it before cluster(). */
+  eventLimits: EventLimits | undefined;
   /** The logger of its Cluster. Set it before cluster(). */
   logger: Logger | undefined;
   /** @internal The callbacks that are held back while the program's event loop is blocked; undefined when it is not. */

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { DnsServer } from '../../../src/agent/dns/server.ts';
-import { interfaces } from '../../../src/cluster/runtime/advertise.ts';
+import { interfaces } from '../../../src/cluster/input/advertise.ts';
 
 test('a server on all addresses answers from the one that was asked', async () => {
   const onFault = vi.fn();

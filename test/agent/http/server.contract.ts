@@ -273,7 +273,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
     });
 
     test('connections beyond the limit are closed, and the unix socket still answers', async () => {
-      await restart({ limits: { connections: 20 } });
+      await restart({ limits: { connections: 20, requestMs: 120_000 } });
       const first = await RawClient.connect(server);
       const others = await Promise.all(Array.from({ length: 19 }, () => RawClient.connect(server)));
       const late = await Promise.all(Array.from({ length: 200 }, () => RawClient.connect(server)));

@@ -1,7 +1,7 @@
 // The parts below the map: bytes in pages, keys and values, rumors from unknown senders.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { MapUnicast } from '../../../src/layers/maps.ts';
+import { maps as mapsLayer } from '../../../src/layers/maps.ts';
 import { readRumors } from '../../../src/state/replication/rumors.ts';
 import { ByteHeap, blockBytes } from '../../../src/state/store/byte-heap.ts';
 import { HybridClock } from '../../../src/state/store/clock.ts';
@@ -144,20 +144,25 @@ describe('a hostile member', () => {
     const prng = new Prng(11);
     let damaged = 0;
     // Every piece of state that n0 sends is damaged on its way, for a while.
-    const undo = simulation.act('n0', (engine) => {
-      const command = engine.commandLayer.bind(engine);
-      engine.commandLayer = (now, layer, name, args) => {
-        if (name !== 'send') return command(now, layer, name, args);
-        const bytes = (args as MapUnicast).data.slice();
-        for (let i = prng.below(4); i >= 0; i--) bytes[3 + prng.below(bytes.length - 3)] = prng.below(256);
-        damaged++;
-        const data = prng.below(5) === 0 ? bytes.subarray(0, 3 + prng.below(bytes.length - 3)) : bytes;
-        return command(now, layer, name, { ...(args as MapUnicast), data });
-      };
-      return () => {
-        engine.commandLayer = command;
-      };
-    });
+    let undo = () => {};
+    simulation.act('n0', (engine, now) =>
+      engine.callBuiltIn(now, mapsLayer, (layer) => {
+        const run = layer.run.bind(layer);
+        layer.run = (command) => {
+          if (!('bytes' in command)) return run(command);
+          const bytes = command.bytes.slice();
+          for (let i = prng.below(4); i >= 0; i--) bytes[3 + prng.below(bytes.length - 3)] = prng.below(256);
+          damaged++;
+          return run({
+            ...command,
+            bytes: prng.below(5) === 0 ? bytes.subarray(0, 3 + prng.below(bytes.length - 3)) : bytes,
+          });
+        };
+        undo = () => {
+          layer.run = run;
+        };
+      }),
+    );
     const rounds = sweep(90, 300);
     for (let i = 0; i < rounds; i++) {
       maps[0]?.set(`k${i % 40}`, `${i}`);

@@ -1,9 +1,10 @@
 import type { LinkCommand } from '../../calls/link-port.ts';
+import type { MapCommand } from '../../layers/maps.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
 import type { RuntimeEvent } from '../bridge/change-log.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
-import { NodeRuntime } from './runtime.ts';
+import { NodeRuntime } from '../runtime/runtime.ts';
 
 /** A runtime on the caller's thread. It needs no messages between threads, but a busy event loop delays it. */
 class InlineBridge implements Bridge {
@@ -25,6 +26,14 @@ class InlineBridge implements Bridge {
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
     this.#runtime.drivePeerLinks(commands);
+  }
+
+  driveMaps(commands: readonly MapCommand[]): void {
+    this.#runtime.driveMaps(commands);
+  }
+
+  barrier(run: () => void): void {
+    this.call('barrier').then(run, run);
   }
 
   members(): readonly MemberInfo[] {

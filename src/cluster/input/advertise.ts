@@ -1,8 +1,10 @@
 import { networkInterfaces } from 'node:os';
 import { type Address, formatIp, isLoopback, parseIp, sameEndpoint, sameHost } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { isWildcard } from '../input/checks.ts';
-import { invalidValue } from '../input/describe.ts';
+import type { RuntimeSettings } from '../options.ts';
+import { isSource } from '../seeds/prefixes.ts';
+import { isWildcard } from './checks.ts';
+import { invalidValue } from './describe.ts';
 import {
   ANY_HOST,
   DEFAULT_PORT,
@@ -11,9 +13,7 @@ import {
   LOCAL_PORTS,
   parseHostPort,
   resolveHost,
-} from '../input/resolve.ts';
-import type { RuntimeSettings } from '../options.ts';
-import { isSource } from '../seeds/prefixes.ts';
+} from './resolve.ts';
 
 // Chooses a node's bind address, advertised address and name, when the program does not.
 

@@ -1,7 +1,7 @@
 import { allocUnsafe, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { inPieces, type SlicedTask } from '../../util/sliced-task.ts';
-import type { FromWorker } from './bridge.ts';
-import type { RuntimeEvent } from './change-log.ts';
+import type { FromWorker } from '../bridge/bridge.ts';
+import type { RuntimeEvent } from '../bridge/change-log.ts';
 
 /**
  * Posts messages from the engine's thread, in their order. postMessage() would copy a payload's whole buffer in one

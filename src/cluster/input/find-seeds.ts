@@ -1,9 +1,9 @@
 import type { ResolvedSeeds } from '../../driver/seed-watch.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
-import { DEFAULT_PORT, LOCAL_PORTS, parseHostPort, resolveHost } from '../input/resolve.ts';
 import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
 import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
+import { DEFAULT_PORT, LOCAL_PORTS, parseHostPort, resolveHost } from './resolve.ts';
 
 /** A node takes the lowest free port, so the first few are enough to find the others on its machine. */
 const NEIGHBOUR_PORTS = LOCAL_PORTS.slice(0, 16);

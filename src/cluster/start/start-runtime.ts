@@ -1,33 +1,28 @@
 import { setMaxListeners } from 'node:events';
-import type { Clock } from '../../util/clock.ts';
 import type { HearsayError } from '../../util/errors.ts';
 import { aborted, calledFromHere } from '../bridge/abort.ts';
 import type { Bridge, RuntimeSink } from '../bridge/bridge.ts';
-import { PacedBridge } from '../bridge/paced-bridge.ts';
 import type { ResolvedOptions } from '../input/resolve-options.ts';
 import { WorkerBridge } from './worker-bridge.ts';
 
 /**
  * Starts the runtime of a Cluster, in a worker thread or inline. Only an inline runtime loads the engine's code into
- * this thread.
+ * this thread. Abort `lookups` at its end, to cancel the running lookups of seeds.
  */
 export async function startRuntime(
   { settings, hooks: given, thread, requireJoin }: ResolvedOptions,
   sink: RuntimeSink,
-  clock: Clock,
+  lookups: AbortController,
   signal: AbortSignal | undefined,
 ): Promise<Bridge> {
   const { lookUp } = given;
-  const lookups = new AbortController();
   const hooks = { ...given, ...(lookUp && { lookUp: (source: string) => lookUp(source, lookups.signal) }) };
   // Each running lookup of a seed source adds a listener.
   setMaxListeners(0, lookups.signal);
   try {
-    const bridge =
-      thread === 'worker'
-        ? await WorkerBridge.start(settings, hooks, requireJoin, sink, signal)
-        : await (await import('./inline-bridge.ts')).startInline(settings, hooks, requireJoin, sink, signal);
-    return new PacedBridge(bridge, clock, undefined, () => lookups.abort());
+    return thread === 'worker'
+      ? await WorkerBridge.start(settings, hooks, requireJoin, sink, signal)
+      : await (await import('./inline-bridge.ts')).startInline(settings, hooks, requireJoin, sink, signal);
   } catch (error) {
     lookups.abort();
     throw signal?.aborted ? aborted(signal) : calledFromHere(error);

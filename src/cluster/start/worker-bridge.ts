@@ -1,6 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import type { LinkCommand } from '../../calls/link-port.ts';
 import type { HandedLinks } from '../../driver/links/handed-links.ts';
+import type { MapCommand } from '../../layers/maps.ts';
 import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { HandedSocket } from '../../transport/handed-socket.ts';
@@ -18,8 +19,9 @@ import type {
   WireError,
 } from '../bridge/bridge.ts';
 import type { RuntimeEvent } from '../bridge/change-log.ts';
+import { LANE, type Lane, laneOf } from '../bridge/event-rules.ts';
 import { packRecord, unpackArrival, withJoinedPieces } from '../bridge/link-records.ts';
-import { RECEIPTS_BYTES, Receipts } from '../bridge/receipts.ts';
+import { type LaneReceipts, RECEIPTS_BYTES, receiptsByLane } from '../bridge/receipts.ts';
 import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
 import { RowCache } from '../members/row-cache.ts';
@@ -116,7 +118,7 @@ export class WorkerBridge implements Bridge {
       name: `hearsay ${settings.name}`.slice(0, 15),
       ...workerOptions(process.env, needsLoader),
     });
-    const report = reportsTo(sink, port, new Receipts(receipts), new SharedRuns(runs), rows);
+    const report = reportsTo(sink, port, receiptsByLane(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
       let bridge: WorkerBridge | undefined;
       const links = programLinks(
@@ -194,6 +196,14 @@ export class WorkerBridge implements Bridge {
     if (!this.#closing) this.#links.run(commands);
   }
 
+  driveMaps(commands: readonly MapCommand[]): void {
+    if (!this.#closing) this.#port.postMessage({ kind: 'maps', commands } satisfies ToWorker);
+  }
+
+  barrier(run: () => void): void {
+    this.call('barrier').then(run, run);
+  }
+
   members(): readonly MemberInfo[] {
     return this.#reader.read();
   }
@@ -267,19 +277,19 @@ async function terminate(worker: Worker): Promise<void> {
 function reportsTo(
   sink: RuntimeSink,
   port: MessagePort,
-  receipts: Receipts,
+  receipts: LaneReceipts,
   runs: SharedRuns,
   rows: RowCache,
 ): (message: Exclude<FromWorker, Uint8Array>) => void {
-  const taken = (): void => {
-    if (receipts.give()) port.postMessage({ kind: 'taken' } satisfies ToWorker);
+  const takenOf = (lane: Lane) => (): void => {
+    if (receipts[lane].give()) port.postMessage({ kind: 'taken' } satisfies ToWorker);
   };
   return (message) => {
     if (typeof message === 'number') {
       const events: GossipEvent[] = [];
       rows.take(runs.read(message), events);
-      sink.events(events, taken);
-    } else if (message.kind === 'events') sink.events(expand(message.events, rows), taken);
+      sink.events(events, takenOf(LANE.state));
+    } else if (message.kind === 'events') sink.events(expand(message.events, rows), takenOf(laneOf(message.events)));
     else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
     else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
   };

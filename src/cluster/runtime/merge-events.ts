@@ -1,5 +1,6 @@
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
+import { featureOf } from '../bridge/event-rules.ts';
 
 /** The waiting events about one member, reduced to those that the program still needs. */
 interface Timeline {
@@ -20,8 +21,8 @@ interface Timeline {
 }
 
 /**
- * Holds the events for a program that has not taken any for a long time, and merges those about the same member. Events
- * that are not about members are kept unchanged. At most four events remain per member, one from each group:
+ * Holds the events for a program that has not taken any for a long time, and merges those about the same member. At
+ * most four events remain per member, one from each group:
  *
  * - 'dead' or 'leave', if it was a member before
  * - 'join' or 'update', with the current data
@@ -31,14 +32,15 @@ interface Timeline {
  * They are queued at the position of the member's last event. A member that came and went in the meantime is left out.
  * So the number of events is bounded by the number of members before and after the backlog.
  *
+ * Of the events about one zone, about our reachability or about our return, the latest remains.
+ *
  * Each event is merged when it is added. Merging a hundred thousand at once would block the thread.
  */
 export class MergedEvents {
-  /** The entries in delivery order. A member's timeline is keyed by its name, and any other event by a number. */
-  readonly #entries = new Map<string | number, Timeline | Exclude<GossipEvent, MemberEvent>>();
+  /** The entries in delivery order. A member's timeline is keyed by its name, and any other event by its subject. */
+  readonly #entries = new Map<string, Timeline | Exclude<GossipEvent, MemberEvent>>();
   /** The iterator is kept between calls, because a new one would have to skip all deleted entries again. */
-  #order: MapIterator<[string | number, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;
-  #others = 0;
+  #order: MapIterator<[string, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;
 
   get isEmpty(): boolean {
     return this.#entries.size === 0;
@@ -50,17 +52,20 @@ export class MergedEvents {
    */
   add(event: GossipEvent): number {
     if (!isMemberEvent(event)) {
-      this.#entries.set(this.#others++, event);
-      return 1;
+      const feature = featureOf(event);
+      const subject = feature?.kind === 'zone' ? `zone ${feature.zone}` : (feature?.kind ?? event.type);
+      const isKnown = this.#entries.delete(subject);
+      this.#entries.set(subject, event);
+      return isKnown ? 0 : 1;
     }
-    const { name } = event.member;
-    const known = this.#entries.get(name) as Timeline | undefined;
+    const key = `member ${event.member.name}`;
+    const known = this.#entries.get(key) as Timeline | undefined;
     const before = known === undefined ? 0 : eventsOf(known).length;
     const timeline = known === undefined || eventsOf(known)[0]?.type === 'revised' ? newTimeline(event) : known;
     addEvent(timeline, event);
     const now = eventsOf(timeline).length;
-    this.#entries.delete(name);
-    if (now > 0) this.#entries.set(name, timeline);
+    this.#entries.delete(key);
+    if (now > 0) this.#entries.set(key, timeline);
     return now - before;
   }
 

@@ -1,0 +1,83 @@
+// Where each kind of event waits for the program, and what happens to it when too many wait.
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { FeatureEvent } from '../../protocol/built-in.ts';
+import type { RuntimeEvent } from './change-log.ts';
+
+/** Each lane is a queue with its own limits and its own window. `state` goes first, and the others take turns. */
+export const LANE = {
+  /** Members, zones and reachability. */
+  state: 0,
+  /** The traffic of maps, and so of the registry and the shards, and requests that the Cluster answers itself. */
+  control: 1,
+  /** What the program's own listeners and handlers get. */
+  program: 2,
+} as const;
+export type Lane = (typeof LANE)[keyof typeof LANE];
+
+export interface EventRule {
+  readonly lane: Lane;
+  /**
+   * - `merge`: the latest state of each subject is kept (MergedEvents).
+   * - `drop`: the new event is dropped and counted. A dropped message with a topic leaves a gap.
+   * - `refuse`: the engine tells the sender, before it accepts the message (ProgramQueue.accepts()).
+   * - `keep`: never dropped. Such events answer our own commands, or consecutive ones are merged.
+   */
+  readonly overflow: 'merge' | 'drop' | 'refuse' | 'keep';
+}
+
+const STATE: EventRule = { lane: LANE.state, overflow: 'merge' };
+const CONTROL: EventRule = { lane: LANE.control, overflow: 'drop' };
+const MESSAGE: EventRule = { lane: LANE.program, overflow: 'drop' };
+const RELIABLE: EventRule = { lane: LANE.program, overflow: 'refuse' };
+
+/** The events that the runtime consumes. */
+type Consumed = 'done' | 'logged' | 'layerFault' | 'layerStopped' | 'unreached';
+
+const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed> | FeatureEvent['kind'], EventRule>> = {
+  changes: STATE,
+  join: STATE,
+  update: STATE,
+  alive: STATE,
+  suspect: STATE,
+  dead: STATE,
+  leave: STATE,
+  stall: STATE,
+  resume: STATE,
+  revised: STATE,
+  reachability: STATE,
+  zone: STATE,
+  rejoined: STATE,
+  // Anti-entropy repairs the loss of a map's message, a request times out, and a real conflict is reported again.
+  mapMessage: CONTROL,
+  request: CONTROL,
+  leafRequest: CONTROL,
+  conflict: CONTROL,
+  mapSent: { lane: LANE.control, overflow: 'keep' },
+  message: MESSAGE,
+  topic: MESSAGE,
+  question: MESSAGE,
+  layer: MESSAGE,
+  progress: MESSAGE,
+  probe: MESSAGE,
+  // A gap keeps its place among the messages, so that no older message follows it.
+  gap: { lane: LANE.program, overflow: 'keep' },
+};
+
+export function featureOf(event: RuntimeEvent | undefined): FeatureEvent | undefined {
+  return event?.type === 'layer' ? event.feature : undefined;
+}
+
+export function ruleOf(event: RuntimeEvent): EventRule {
+  const feature = featureOf(event);
+  const message = feature?.kind === 'topic' ? feature : event.type === 'message' ? event : undefined;
+  return message?.via === 'stream' ? RELIABLE : RULES[(feature?.kind ?? event.type) as keyof typeof RULES];
+}
+
+/** The lane of a batch. All its events have the same. */
+export function laneOf(batch: readonly RuntimeEvent[]): Lane {
+  return batch[0] ? ruleOf(batch[0]).lane : LANE.state;
+}
+
+export function gapEvent(reason: Extract<FeatureEvent, { kind: 'gap' }>['reason'], from = ''): GossipEvent {
+  return { type: 'layer', layer: 'topics', from, payload: new Uint8Array(0), feature: { kind: 'gap', reason } };
+}

@@ -1,0 +1,64 @@
+// What the engine offers to hearsay's own layers, beyond the public LayerPort.
+import type { Layer, LayerKind, LayerPort } from './layer.ts';
+
+/**
+ * What a built-in layer reports to its Cluster. The sender and the payload are in the enclosing GossipEvent.
+ * cluster/bridge/event-rules.ts says for each kind where it waits, and what overflow does.
+ */
+export type FeatureEvent =
+  /** The payload is a frame (layers/topics/frame.ts), or a batch of frames. */
+  | { readonly kind: 'topic'; readonly via: 'packet' | 'stream' | 'broadcast' }
+  /** Messages with a topic may have been missed. */
+  | { readonly kind: 'gap'; readonly reason: 'loss' | 'overflow' | 'pause' | 'failure' | 'partition' }
+  | { readonly kind: 'progress'; readonly done: number; readonly size: number }
+  /** A request for the program's handler. */
+  | { readonly kind: 'question'; readonly id: number; readonly hasTopic: boolean }
+  /** A request that the Cluster answers itself, with its REQUEST_KIND. */
+  | { readonly kind: 'request'; readonly id: number; readonly requestKind: number }
+  | { readonly kind: 'leafRequest'; readonly id: number }
+  | { readonly kind: 'zone'; readonly zone: string; readonly isLost: boolean }
+  /** Another member had declared this one dead. */
+  | { readonly kind: 'rejoined' }
+  | MapEvent;
+
+export type MapEvent =
+  | { readonly kind: 'mapMessage' }
+  /** The result of sending the message with this id. */
+  | { readonly kind: 'mapSent'; readonly id: number; readonly isWritten: boolean };
+
+/** The queue in which messages wait for the program. */
+export interface ProgramQueue {
+  /** Reserves space for the event with this payload. Returns false when there is none. */
+  reserve(payload: Uint8Array): boolean;
+  /** Releases the reservation, because the event will not come. */
+  cancel(payload: Uint8Array): void;
+  /** Whether a reliable message of this size may be accepted. A refusal is counted. */
+  accepts(bytes: number): boolean;
+}
+
+/** Why a reliable message is refused. It is short, because an answer may not be much longer than its request. */
+export const QUEUE_FULL = 'its queue is full';
+
+/** The state of the process in which an engine runs. */
+export interface Host {
+  /** undefined for an engine without a Cluster, whose events are consumed at once. */
+  queue: ProgramQueue | undefined;
+  /** When the process last resumed after a pause of several seconds. */
+  resumedMs: number;
+}
+
+export interface BuiltInPort extends LayerPort {
+  readonly host: Readonly<Host>;
+  report(feature: FeatureEvent, from?: string, payload?: Uint8Array, isBatch?: boolean): void;
+}
+
+export interface BuiltInLayer extends Layer {
+  /** True when this body is a message of send(), which needs space in the program's queue. */
+  isForProgram?(body: Uint8Array): boolean;
+  /** Called when `host.resumedMs` has changed. */
+  resumed?(): void;
+}
+
+export interface BuiltInKind<L extends BuiltInLayer = BuiltInLayer, Options = undefined> extends LayerKind<Options> {
+  create(port: BuiltInPort, options: Options): L;
+}

@@ -1,0 +1,235 @@
+import { HearsayError } from '../util/errors.ts';
+import { SharedBudget } from '../util/shared-budget.ts';
+import { LocalOutlet, type Outlet } from './outlet.ts';
+import type { TopicsPort } from './port.ts';
+import { type RemoteHost, RemoteOutlet } from './remote-outlet.ts';
+import { TopicIndex } from './topic-index.ts';
+import { HEAD_BYTES_MAX, NOTICE, writeMessage } from './wire.ts';
+
+/** The most members with subscriptions that a publisher serves. Each costs it a link. */
+export const SUBSCRIBERS_MAX = 512;
+/** The most that waits for all members together. A message counts once for each member, although they share it. */
+export const PUBLISH_QUEUE_BYTES = 1024 * 1024 * 1024;
+/** The messages of a task are collected in a buffer of this size, which fits into one record. */
+const BUFFER_BYTES = 128 * 1024;
+/** publish() waits this long for a member, ms. Then the member counts as slow, and only its own queue grows. */
+const PATIENCE_MS = 250;
+/** A loop that awaits publish() lets the event loop run after this many bytes. */
+const YIELD_BYTES = 1024 * 1024;
+const DIALS_AT_ONCE = 64;
+/** A member that joins this soon after a message, ms, may have subscribed before it. A later one reports its own gap. */
+const RECENT_MS = 10_000;
+const SENT: Promise<void> = Promise.resolve();
+
+/** Sends this member's messages to the members that subscribe to them (docs/internals/topics.md). */
+export class Publisher implements RemoteHost {
+  readonly port: TopicsPort;
+  readonly budget: SharedBudget;
+  readonly routes = new TopicIndex<Outlet>();
+  publishedMs = Number.NEGATIVE_INFINITY;
+  isLeaving = false;
+  readonly #local: LocalOutlet;
+  readonly #outlets = new Map<string, RemoteOutlet>();
+  /** The outlets by what they need, as onProgress() has found them. */
+  readonly #takingEverything = new Set<Outlet>();
+  readonly #holdingUp = new Set<Outlet>();
+  readonly #wantingLinks = new Set<RemoteOutlet>();
+  readonly #dialling = new Set<Outlet>();
+  readonly #routed = new Set<Outlet>();
+  /** Each message is written here once, however many members get it. */
+  #buffer = new Uint8Array(BUFFER_BYTES);
+  #end = 0;
+  /** The outlets that get a part of the buffer. */
+  #staged: Outlet[] = [];
+  #isFlushPlanned = false;
+  #bytesInTask = 0;
+  #wait: { readonly promise: Promise<void>; readonly end: () => void } | undefined;
+  #nextPass: Promise<void> | undefined;
+  #onProgress: (() => void) | undefined;
+
+  constructor(port: TopicsPort, queueBytes = PUBLISH_QUEUE_BYTES) {
+    this.port = port;
+    this.budget = new SharedBudget(queueBytes);
+    this.#local = new LocalOutlet(this);
+    for (const member of port.members()) this.onJoin(member);
+  }
+
+  /** Copies a message with a valid topic. Resolves when the next may follow. Throws ERR_TOPIC_LIMIT. */
+  publish(topic: string, data: Uint8Array, isForSelf: boolean): Promise<void> {
+    if (this.#routed.size > SUBSCRIBERS_MAX)
+      throw new HearsayError(
+        'ERR_TOPIC_LIMIT',
+        `publish: more than ${SUBSCRIBERS_MAX} members have subscriptions; use broadcast()`,
+      );
+    const bytes = HEAD_BYTES_MAX + data.length;
+    if (this.#end + bytes > this.#buffer.length) this.flush();
+    if (!this.#isFlushPlanned) {
+      this.#isFlushPlanned = true;
+      this.port.afterTask(this.#endTask);
+    }
+    const subscribers = this.routes.match(topic);
+    if (subscribers.length > 0 || this.#takingEverything.size > 0 || isForSelf) {
+      if (bytes > this.#buffer.length) this.#buffer = new Uint8Array(bytes);
+      const start = this.#end;
+      this.#end = writeMessage(this.#buffer, start, topic, data);
+      for (const outlet of subscribers) this.#stage(outlet, start);
+      if (this.#takingEverything.size > 0) for (const outlet of this.#takingEverything) this.#stage(outlet, start);
+      if (isForSelf) this.#stage(this.#local, start);
+      // A long message gets a chunk of its own, because its listeners get that memory without a copy.
+      if (bytes > BUFFER_BYTES) this.flush();
+    }
+    this.#bytesInTask += bytes;
+    if (this.#holdingUp.size > 0) return this.#waitForOutlets();
+    return this.#bytesInTask < YIELD_BYTES ? SENT : this.#yield();
+  }
+
+  flush(): void {
+    if (!this.#isFlushPlanned) return;
+    this.publishedMs = this.port.clock.now();
+    if (this.#end === 0) return;
+    const [buffer, end, staged] = [this.#buffer, this.#end, this.#staged];
+    // A chunk may wait for long, so it must not keep much more memory alive than it is counted for.
+    const isGivenAway = 2 * end >= buffer.length;
+    const whole = isGivenAway ? buffer.subarray(0, end) : buffer.slice(0, end);
+    if (isGivenAway) this.#buffer = new Uint8Array(BUFFER_BYTES);
+    this.#end = 0;
+    this.#staged = [];
+    for (const outlet of staged) {
+      const { ranges } = outlet;
+      const chunk = ranges[0] === 0 && ranges[1] === end ? whole : gather(whole, ranges);
+      ranges.length = 0;
+      outlet.add(chunk);
+    }
+  }
+
+  onJoin(member: string): void {
+    if (this.#outlets.has(member)) return;
+    this.flush();
+    const outlet = new RemoteOutlet(this, member);
+    this.#outlets.set(member, outlet);
+    if (this.port.clock.now() - this.publishedMs < RECENT_MS) outlet.lose();
+    outlet.proceed();
+  }
+
+  onGone(member: string): void {
+    this.flush();
+    const outlet = this.#outlets.get(member);
+    this.#outlets.delete(member);
+    outlet?.close();
+  }
+
+  onSubscribed(member: string): void {
+    this.flush();
+    this.#outlets.get(member)?.onSubscribed();
+  }
+
+  onProgress(outlet: Outlet): void {
+    setMembership(this.#holdingUp, outlet, outlet.holdsUpPublisher);
+    if (this.#holdingUp.size === 0) this.#wait?.end();
+    if (!(outlet instanceof RemoteOutlet)) return;
+    setMembership(this.#takingEverything, outlet, outlet.takesEverything);
+    setMembership(this.#routed, outlet, outlet.mode === 'routed');
+    setMembership(this.#dialling, outlet, outlet.link?.isOpen === false);
+    setMembership(this.#wantingLinks, outlet, outlet.wantsLink);
+    for (const next of this.#wantingLinks) {
+      if (this.#dialling.size >= DIALS_AT_ONCE) break;
+      this.#wantingLinks.delete(next);
+      this.#dialling.add(next);
+      next.dial();
+    }
+    this.#onProgress?.();
+  }
+
+  /** Sends what waits and ends the links. Resolves with false when `limitMs` was too short for that. */
+  async leave(limitMs: number): Promise<boolean> {
+    const { clock } = this.port;
+    const unsettled = (): RemoteOutlet[] => [...this.#outlets.values()].filter(({ isSettled }) => !isSettled);
+    this.flush();
+    this.isLeaving = true;
+    for (const outlet of this.#outlets.values()) outlet.proceed();
+    let cancel = (): void => {};
+    const over = new Promise<void>((resolve) => {
+      cancel = clock.after(limitMs, resolve);
+      this.#onProgress = () => unsettled().length === 0 && resolve();
+      this.#onProgress();
+    });
+    await clock.during(over);
+    cancel();
+    this.#onProgress = undefined;
+    const members = unsettled().map(({ member }) => member);
+    if (members.length > 0) await this.port.notify(members, NOTICE.gap);
+    return members.length === 0;
+  }
+
+  stop(): void {
+    this.flush();
+    this.#local.flush();
+    this.#wantingLinks.clear();
+    for (const member of [...this.#outlets.keys()]) this.onGone(member);
+    this.#wait?.end();
+  }
+
+  readonly #endTask = (): void => {
+    this.flush();
+    this.#isFlushPlanned = false;
+    this.#bytesInTask = 0;
+  };
+
+  /** Gives the outlet the buffer's last message, once, even if several of its subscriptions match. */
+  #stage(outlet: Outlet, start: number): void {
+    const { ranges } = outlet;
+    if (ranges.length === 0) this.#staged.push(outlet);
+    if (ranges.length > 0 && (ranges[ranges.length - 1] as number) >= start) ranges[ranges.length - 1] = this.#end;
+    else ranges.push(start, this.#end);
+  }
+
+  #waitForOutlets(): Promise<void> {
+    if (this.#wait) return this.#wait.promise;
+    const { clock } = this.port;
+    let resolve: () => void;
+    const promise = new Promise<void>((settle) => {
+      resolve = settle;
+    });
+    const end = (): void => {
+      cancel();
+      for (const outlet of this.#holdingUp) outlet.isSlow = true;
+      this.#holdingUp.clear();
+      this.#wait = undefined;
+      resolve();
+    };
+    const cancel = clock.after(PATIENCE_MS, end);
+    this.#wait = { promise, end };
+    return clock.during(promise);
+  }
+
+  #yield(): Promise<void> {
+    const { clock } = this.port;
+    this.#nextPass ??= clock.during(
+      new Promise((resolve) =>
+        this.port.afterTask(() =>
+          clock.soon(() => {
+            this.#nextPass = undefined;
+            resolve();
+          }),
+        ),
+      ),
+    );
+    return this.#nextPass;
+  }
+}
+
+function setMembership<T>(set: Set<T>, item: T, isMember: boolean): void {
+  if (isMember) set.add(item);
+  else set.delete(item);
+}
+
+/** Copies these ranges (start, end, start, end, ...) into one chunk. */
+function gather(bytes: Uint8Array, ranges: readonly number[]): Uint8Array {
+  const chunk = new Uint8Array(ranges.reduce((sum, offset, i) => (i % 2 === 0 ? sum - offset : sum + offset), 0));
+  for (let i = 0, at = 0; i < ranges.length; i += 2) {
+    const part = bytes.subarray(ranges[i], ranges[i + 1]);
+    chunk.set(part, at);
+    at += part.length;
+  }
+  return chunk;
+}

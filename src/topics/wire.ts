@@ -1,0 +1,112 @@
+// The bytes of a topic link (docs/internals/topics.md). A publisher opens a request link, and sends one empty request of
+// the service TOPICS_SERVICE, which a member of an older release refuses. All further frames have the kind `message`,
+// and a SIGNAL in place of the service.
+import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
+import type { InterestChange } from './topic-index.ts';
+
+export const SIGNAL = {
+  // From the publisher:
+  /** A chunk of messages, each `length of the rest u32 LE | length of the topic u8 | topic | data`. */
+  messages: 0,
+  /** Messages were lost. The frame's id is the age of the latest, ms. The body is 1 after an overflow, else 0. */
+  gap: 1,
+  /** Answers `sync`, with its id. */
+  synced: 2,
+  /** No message follows. */
+  end: 3,
+  // From the subscriber:
+  /** Changes of subscriptions, each `1 (wanted) + 2 (prefix) u8 | length u8 | topic`. */
+  changes: 4,
+  /** The changes so far are the whole list. */
+  ready: 5,
+  /** There are no subscriptions. The publisher closes the link, and gets NOTICE.subscribed with the first one. */
+  none: 6,
+  sync: 7,
+  /** Asks for `end`. */
+  retire: 8,
+  /** Answers `end`: nothing was lost. */
+  ended: 9,
+} as const;
+export type Signal = (typeof SIGNAL)[keyof typeof SIGNAL];
+
+/** What members tell each other without a link, as a request in a packet. */
+export const NOTICE = { subscribed: 0, gap: 1 } as const;
+export type Notice = (typeof NOTICE)[keyof typeof NOTICE];
+
+export const LENGTH_BYTES = 4;
+const TOPIC_BYTES_MAX = 255;
+/** The most bytes that a message needs beside its data. */
+export const HEAD_BYTES_MAX = LENGTH_BYTES + 1 + TOPIC_BYTES_MAX;
+const CHANGES_PER_FRAME = 1024;
+
+/** Writes a message with a valid topic. Returns its end. */
+export function writeMessage(out: Uint8Array, at: number, topic: string, data: Uint8Array): number {
+  const dataAt = writeTopic(out, at + LENGTH_BYTES, topic);
+  const length = dataAt + data.length - at - LENGTH_BYTES;
+  for (let i = 0; i < LENGTH_BYTES; i++) out[at + i] = length >>> (8 * i);
+  out.set(data, dataAt);
+  return dataAt + data.length;
+}
+
+function writeTopic(out: Uint8Array, at: number, topic: string): number {
+  let length = 0;
+  for (; length < topic.length && topic.charCodeAt(length) < 128; length++)
+    out[at + 1 + length] = topic.charCodeAt(length);
+  if (length < topic.length) {
+    const bytes = bytesOf(topic);
+    out.set(bytes, at + 1);
+    length = bytes.length;
+  }
+  out[at] = length;
+  return at + 1 + length;
+}
+
+export function endOfMessage(chunk: Uint8Array, at: number): number {
+  let length = 0;
+  for (let i = 0; i < LENGTH_BYTES; i++) length |= (chunk[at + i] ?? 0) << (8 * i);
+  return at + LENGTH_BYTES + (length >>> 0);
+}
+
+/** The number of messages in a chunk; 0 when it is malformed. */
+export function countMessages(chunk: Uint8Array): number {
+  let count = 0;
+  for (let at = 0; at < chunk.length; count++) {
+    const end = endOfMessage(chunk, at);
+    const topicBytes = chunk[at + LENGTH_BYTES] ?? 0;
+    if (end > chunk.length || topicBytes === 0 || at + LENGTH_BYTES + topicBytes >= end) return 0;
+    at = end;
+  }
+  return count;
+}
+
+/** The messages of a valid chunk, as views. */
+export function* messagesOf(chunk: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < chunk.length; at = endOfMessage(chunk, at)) yield chunk.subarray(at, endOfMessage(chunk, at));
+}
+
+export function topicOf(message: Uint8Array): string {
+  return textOf(message.subarray(LENGTH_BYTES + 1, LENGTH_BYTES + 1 + (message[LENGTH_BYTES] as number)));
+}
+
+/** The bodies of the frames that carry these changes. */
+export function* encodeChanges(changes: Iterable<InterestChange>): Generator<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  for (const { topic, isPrefix, isWanted } of changes) {
+    const name = bytesOf(topic);
+    pieces.push(Uint8Array.of(Number(isWanted) + 2 * Number(isPrefix), name.length), name);
+    if (pieces.length === 2 * CHANGES_PER_FRAME) yield concatBytes(pieces.splice(0));
+  }
+  if (pieces.length > 0) yield concatBytes(pieces);
+}
+
+/** undefined when the body is malformed. */
+export function parseChanges(body: Uint8Array): InterestChange[] | undefined {
+  const changes: InterestChange[] = [];
+  for (let at = 0; at < body.length; ) {
+    const [flags, length] = [body[at] as number, body[at + 1] ?? 0];
+    at += 2 + length;
+    if (flags > 3 || length === 0 || at > body.length || changes.length === CHANGES_PER_FRAME) return undefined;
+    changes.push({ topic: textOf(body.subarray(at - length, at)), isPrefix: flags >= 2, isWanted: (flags & 1) === 1 });
+  }
+  return changes;
+}

@@ -1,0 +1,238 @@
+// @module-tag slow
+import { describe, expect, it } from 'vitest';
+import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
+import { Keyring } from '../../src/wire/keyring.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { dropTcp, listen, range, scene, stamped, VERBS } from './scene.ts';
+
+const PLAIN = { tuning: { compression: false } };
+
+describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
+  /** n0 has sent a first burst on the topic `t`, so its links are open. */
+  async function warm(count, options) {
+    const { sim, clusters, warnings } = await scene(count, options);
+    const [sender, ...others] = clusters;
+    const heard = others.map((cluster) => listen(sim, cluster, 't'));
+    for (const _ of range(3)) {
+      await send(sender, 't', stamped(sim, 0, 2000));
+      await sim.runAsync(100);
+    }
+    for (const one of heard) Object.assign(one, { ids: [], lateMs: [] });
+    return { sim, sender, others, heard, warnings };
+  }
+
+  async function steadily(sim, sender, steps, count, bytes) {
+    for (const step of range(steps)) {
+      for (const i of range(count)) void send(sender, 't', stamped(sim, count * step + i, bytes));
+      await sim.runAsync(100);
+    }
+    await sim.runAsync(12_000);
+  }
+
+  // Guarantee topic-3
+  it('a dead instance leaves the rotation within a second, behind 150,000 messages to a slow listener', async () => {
+    const { sim, clusters } = await scene(3);
+    const [sender, slow, service] = clusters;
+    await service.registry().register({ name: 'web', port: 80 });
+    await sim.untilAsync(() => slow.registry().instances('web').length === 1, 5000);
+    let count = 0;
+    slow.subscribe('t', () => ++count % 100 === 0 && sim.block('n1', 30));
+    const data = new Uint8Array(20);
+    for (let i = 0; i < 150_000; i++) void send(sender, 't', data);
+    await sim.runAsync(500);
+    sim.crash('n2', { closeSockets: true });
+    await sim.untilAsync(() => slow.registry().instances('web').length === 0, 1000);
+    expect(count).toBeGreaterThan(0);
+    expect(count).toBeLessThan(50_000);
+    sim.crash('n0');
+  });
+
+  it('the loss of a zone is reported although the queue of messages is full', async () => {
+    const { sim, clusters } = await scene(3, {}, (i) => ({ zone: i < 2 ? 'a' : 'b' }));
+    const [sender, blocked] = clusters;
+    const lost = [];
+    blocked.on('zoneUnreachable', (zone) => lost.push(zone)).subscribe('t', () => {});
+    await sender.send('n1', 'x');
+    await sim.runAsync(100);
+    sim.block('n1', 12_000);
+    for (let i = 0; i < EVENT_LIMITS.messages + 100; i++) void sender.send('n1', 'x');
+    await send(sender, 't', 'x');
+    await sim.runAsync(1000);
+    sim.crash('n2');
+    await sim.runAsync(11_500);
+    expect((await blocked.stats()).events.messagesDropped).toBeGreaterThan(0);
+    expect(lost).toEqual(['b']);
+  });
+
+  // Guarantee topic-2
+  it.each([
+    [4, 400],
+    [4, 2000],
+    [100, 100],
+  ])('a member without TCP delays nobody else: bursts of %i messages of %i B', async (count, bytes) => {
+    const { sim, sender, heard } = await warm(4);
+    dropTcp(sim, 'n3');
+    await steadily(sim, sender, 120, count, bytes);
+    const inPackets = verb === 'broadcast' && bytes === 400;
+    for (const { ids, lateMs, gaps } of heard.slice(0, inPackets ? 3 : 2)) {
+      expect([ids.length, gaps]).toEqual([120 * count, []]);
+      expect(lateMs.sort((a, b) => a - b)[Math.floor(0.99 * ids.length)]).toBeLessThan(500);
+    }
+    if (verb === 'broadcast' && bytes < 1000) expect(heard[2].ids).toHaveLength(120 * count);
+    else expect(heard[2].ids.length === 120 * count || heard[2].gaps.length > 0).toBe(true);
+  });
+
+  it.each([400, 16_000])('a member whose open connections are black-holed delays nobody else: %i B', async (bytes) => {
+    const { sim, sender, heard } = await warm(4);
+    const allow = dropTcp(sim, 'n3');
+    void send(sender, 't', stamped(sim, 0, 2000));
+    await sim.runAsync(10);
+    allow();
+    await steadily(sim, sender, 50, 4, bytes);
+    for (const { ids, lateMs } of heard.slice(0, 2)) {
+      expect(ids).toHaveLength(201);
+      expect(Math.max(...lateMs)).toBeLessThan(500);
+    }
+    expect(heard[2].ids.length === 201 || heard[2].gaps.length > 0).toBe(true);
+  });
+
+  it('short messages pass a broadcast of 8 MB', async () => {
+    const { sim, sender, heard } = await warm(3);
+    // A part takes as long as it does behind a full window at 10 Mbit/s.
+    sim.rule(({ lengthBytes }) => (lengthBytes > 60_000 ? { delayMs: 400 } : undefined));
+    const long = sender.broadcast(new Uint8Array(8_000_000), { topic: 'long' });
+    await sim.runAsync(500);
+    for (const i of range(20)) void send(sender, 't', stamped(sim, i, 100));
+    await sim.runAsync(100);
+    expect(heard.map(({ ids }) => ids.length)).toEqual([20, 20]);
+    expect((await long).delivered).toBe(2);
+  });
+
+  it('leave() finishes a message of 4 MB at 50 Mbit/s', async () => {
+    const { sim, sender, heard } = await warm(3, { network: { bandwidth: 6250, queueBytes: 2 ** 24 }, profile: 'lan' });
+    await send(sender, 't', stamped(sim, 7, 4_000_000));
+    await sender.leave({ timeoutMs: 30_000 });
+    await sim.runAsync(1000);
+    expect(heard.map(({ ids, gaps }) => [ids, gaps])).toEqual([
+      [[7], []],
+      [[7], []],
+    ]);
+  });
+
+  it('leave() warns when its time is too short for a message', async () => {
+    const { sim, sender, warnings } = await warm(3, {
+      network: { bandwidth: 6250, queueBytes: 2 ** 24 },
+      profile: 'lan',
+    });
+    void send(sender, 't', stamped(sim, 7, 4_000_000));
+    await sender.leave({ timeoutMs: 100 });
+    expect(warnings[0]).toContain('HEARSAY_MESSAGES_UNSENT');
+  });
+
+  it.each([20, 100, 1000])('30 messages of %i B that are not awaited arrive after stop()', async (bytes) => {
+    const { sim, sender, heard } = await warm(3);
+    const calls = Promise.allSettled(range(30).map((i) => send(sender, 't', stamped(sim, i, bytes))));
+    await sender.stop();
+    await calls;
+    await sim.runAsync(100);
+    expect(heard.map(({ ids }) => ids.length)).toEqual([30, 30]);
+  });
+
+  // Guarantee topic-1
+  it('both sides of a partition get a gap when it heals, and only the smaller side has rejoined', async () => {
+    const { sim, clusters } = await scene(3);
+    const heard = clusters.map((cluster) => listen(sim, cluster, 't'));
+    const rejoined = [];
+    for (const cluster of clusters) cluster.on('rejoined', () => rejoined.push(cluster.name));
+    const heal = sim.partition(['n0']);
+    await sim.runAsync(10_000);
+    for (const cluster of clusters) void send(cluster, 't', stamped(sim, 1));
+    await sim.runAsync(10_000);
+    for (const one of heard) one.gaps = [];
+    heal();
+    await sim.runAsync(6000);
+    expect(heard.map(({ gaps }) => gaps.includes('partition'))).toEqual([true, true, true]);
+    expect(rejoined).toEqual(['n0']);
+  });
+
+  it('a listener that transfers the buffer of its message affects no other message', async () => {
+    const { sim, sender, others, heard } = await warm(2);
+    others[0].subscribe('moved', ({ data }) => structuredClone(data, { transfer: [data.buffer] }));
+    for (const i of range(100)) void send(sender, i % 2 ? 'moved' : 't', stamped(sim, i, 100));
+    await sim.runAsync(500);
+    expect(heard[0].ids.sort((a, b) => a - b)).toEqual(range(50).map((i) => 2 * i));
+  });
+
+  it('after a pause of 13 s, nobody gets a message twice', async () => {
+    const { sim, clusters } = await scene(4);
+    const topic = verb === 'publish' ? 't' : undefined;
+    const heard = clusters.slice(1).map((cluster) => listen(sim, cluster, topic));
+    sim.pause('n3', 13_000);
+    for (const step of range(150)) {
+      for (const i of range(150)) void send(clusters[0], topic, stamped(sim, 150 * step + i, 12));
+      await sim.runAsync(100);
+    }
+    await sim.runAsync(8000);
+    for (const { ids } of heard) expect(new Set(ids).size).toBe(ids.length);
+    expect(heard.slice(0, 2).map(({ ids }) => ids.length)).toEqual([22_500, 22_500]);
+    expect(Math.max(...heard[2].lateMs)).toBeLessThan(5100);
+  });
+});
+
+// Guarantee call-5
+it.each([undefined, 't'])(
+  'each of 100 reliable messages of 1 MB to a blocked program arrives or rejects: topic %s',
+  async (topic) => {
+    const { sim, clusters, warnings } = await scene(2, PLAIN);
+    const heard = listen(sim, clusters[1], topic);
+    sim.block('n1', 30_000);
+    const [resolved, errors] = [[], new Set()];
+    for (const i of range(100))
+      await clusters[0].send('n1', stamped(sim, i, 1_000_000), { reliable: true, topic }).then(
+        () => resolved.push(i),
+        ({ message }) => errors.add(message),
+      );
+    await sim.runAsync(31_000);
+    expect(heard.ids).toEqual(resolved);
+    expect([resolved.length, ...errors]).toEqual([67, 'send to n1: its queue is full']);
+    expect(warnings[1]).toContain('HEARSAY_SLOW_SUBSCRIBER');
+  },
+);
+
+it('30 key rotations fail no message and cause no warning, although TCP retransmits', async () => {
+  const { sim, clusters, warnings } = await scene(3, {}, () => ({
+    tuning: { keyring: Keyring.create([], new Uint8Array(16)) },
+  }));
+  const [a, b] = clusters;
+  const [sent, published] = [listen(sim, b), listen(sim, b, 't')];
+  await a.send('n1', stamped(sim, 0), { reliable: true });
+  sim.rule(({ kind }, random) => (kind === 'stream' && random.unit() < 0.1 ? { delayMs: 200 } : undefined));
+  const calls = [];
+  for (const round of range(30)) {
+    const rotation = b.keys.rotate(new Uint8Array(16).fill(round + 1));
+    for (const i of range(10)) {
+      calls.push(a.send('n1', stamped(sim, i), { reliable: true }), a.publish('t', stamped(sim, 10 * round + i)));
+      await sim.runAsync(i * i);
+    }
+    expect((await rotation).isComplete).toBe(true);
+  }
+  await Promise.all(calls);
+  await sim.runAsync(5000);
+  expect(sent.ids).toHaveLength(301);
+  expect([published.ids, published.gaps, warnings.flat()]).toEqual([range(300), [], []]);
+});
+
+it('members that leave at once are not reported as dead', SWEEP, async () => {
+  const dead = [];
+  for (const seed of range(sweep(30, 300))) {
+    const { sim, clusters } = await scene(seed % 15 === 0 ? 30 : 4 + (seed % 9), { seed });
+    // Handing a map over makes the members leave one after the other.
+    for (const cluster of clusters) cluster.map('m').set(cluster.name, 'x');
+    await sim.runAsync(1000);
+    for (const cluster of clusters)
+      cluster.on('dead', ({ name }) => dead.push(`seed ${seed}: ${name} at ${cluster.name}`));
+    await Promise.all(clusters.slice(seed % 3).map((cluster) => cluster.leave()));
+    await sim.runAsync(3000);
+  }
+  expect(dead).toEqual([]);
+});
