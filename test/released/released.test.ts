@@ -27,7 +27,9 @@ beforeAll(async () => {
 });
 
 it('all releases are recorded, and a name that does not exist is missed', () => {
-  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0', '8f92703', 'd7fbcc63', '628c7aa1']));
+  expect(RELEASES).toEqual(
+    expect.arrayContaining(['83dd618', '2382bf0', '8f92703', 'd7fbcc63', '628c7aa1', 'a49107c7']),
+  );
   const stats = 'hearsay Cluster # stats ()';
   expect(
     [`${stats} engine inboxFull`, `${stats} engine absent`, 'hearsay Absent'].map((path) => types.has(path)),
