@@ -25,7 +25,9 @@ const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const inputs = [
   'src',
   'package.json',
-  ...['code-cache', 'deferred-imports', 'lazy-builtins', 'worker-cached'].map((name) => `scripts/${name}.ts`),
+  ...['code-cache', 'deferred-imports', 'internal-members', 'lazy-builtins', 'worker-cached'].map(
+    (name) => `scripts/${name}.ts`,
+  ),
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
@@ -41,6 +43,7 @@ if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
 const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
+const { withoutInternalMembers } = await exportsOf(join(root, 'scripts/internal-members.ts'));
 const { writeCodeCache } = await exportsOf(join(root, 'scripts/code-cache.ts'));
 const esm = { format: 'esm' };
 const cjs = {
@@ -98,9 +101,8 @@ const sharedClasses = {
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
- * The simulator, the commands and CommonJS have their own copies of the engine. `isCompact` removes their whitespace to keep
- * the package small. The library keeps its lines, because a crash prints the source line. `isMangled` also shortens
- * local and private names. A stack trace still names classes, functions and public methods.
+ * The commands and CommonJS have their own copies of the engine. `isCompact` removes their whitespace, and keeps all
+ * names. The library keeps its lines, because a crash prints the source line.
  */
 const bundles = [
   {
@@ -128,9 +130,13 @@ const bundles = [
   },
   {
     ...cjs,
-    entryPoints: { 'cjs/index': 'src/index.ts' },
+    entryPoints: { 'cjs/index': 'src/index.ts', 'cjs/sim': 'src/sim/index.ts' },
+    // esbuild can split only ES modules, so the files become CommonJS when they are compacted.
+    ...esm,
+    splitting: true,
+    chunkNames: 'cjs/library',
     isCompact: true,
-    isMangled: true,
+    compactFormat: 'cjs',
     plugins: [lazyBuiltins],
     rewrite: withStaticImports,
   },
@@ -138,13 +144,6 @@ const bundles = [
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports, isCompact: true },
-  {
-    ...cjs,
-    entryPoints: { 'cjs/sim': 'src/sim/index.ts' },
-    plugins: [sharedClasses],
-    isCompact: true,
-    isMangled: true,
-  },
   { ...esm, entryPoints: { 'esm/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
   { ...cjs, entryPoints: { 'cjs/actors': 'src/actors/index.ts' }, plugins: [sharedClasses], isCompact: true },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
@@ -161,11 +160,11 @@ const bundles = [
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
-  bundles.map(({ plugins = [], rewrite, isCompact, isMangled, ...bundle }) =>
+  bundles.map(({ plugins = [], rewrite, isCompact, compactFormat, ...bundle }) =>
     build({
       ...common,
       ...bundle,
-      plugins: [...plugins, keptConstants(rewrite, isCompact, isMangled)],
+      plugins: [...plugins, keptConstants(rewrite, isCompact, compactFormat)],
       metafile: true,
       logLevel: 'warning',
     }),
@@ -234,7 +233,7 @@ function renameImports() {
 function writeTypes(entries) {
   const wanted = new Set(entries);
   for (const file of wanted) {
-    const text = readFileSync(join(modules, file), 'utf8').replace(
+    const text = withoutInternalMembers(readFileSync(join(modules, file), 'utf8')).replace(
       /(\bclass (\w+)[^\n]*\n\s*)#private;/g,
       "$1private '#private of $2';",
     );
@@ -242,9 +241,7 @@ function writeTypes(entries) {
     for (const [, , target] of text.matchAll(address)) {
       wanted.add(relative(modules, join(modules, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));
     }
-    // Tabs keep the package small.
-    const tabbed = text.replace(/^(?: {4})+/gm, (indent) => '\t'.repeat(indent.length / 4));
-    write(join(dist, 'cjs/types', file.replace(/\.d\.ts$/, '.d.cts')), tabbed.replace(address, '$1$2.cjs$3'));
+    write(join(dist, 'cjs/types', file.replace(/\.d\.ts$/, '.d.cts')), text.replace(address, '$1$2.cjs$3'));
   }
   for (const file of entries) {
     const up = '../'.repeat(file.split('/').length + 1);

@@ -54,9 +54,10 @@ function withConst(bundle) {
     .join('');
 }
 
-/** Lines stay short, so that stack traces can be read. `minifyIdentifiers` spares top-level names and public members. */
-function compact(bundle, minifyIdentifiers = false) {
-  return transformSync(bundle, { minifyWhitespace: true, minifySyntax: true, minifyIdentifiers, lineLimit: 120 }).code;
+/** Lines stay short, so that stack traces can be read. */
+function compact(bundle, format) {
+  return transformSync(bundle, { minifyWhitespace: true, minifySyntax: true, format, platform: 'node', lineLimit: 120 })
+    .code;
 }
 
 /** Indentation is a tenth of a bundle. Without it each statement still has its own line, which a crash prints. */
@@ -67,7 +68,7 @@ function withoutIndentation(bundle) {
 }
 
 /** A plugin for esbuild. It also writes the files. `rewrite` gets the text of each source. */
-export const keptConstants = (rewrite = (text) => text, isCompact = false, isMangled = false) => ({
+export const keptConstants = (rewrite = (text) => text, isCompact = false, compactFormat = undefined) => ({
   name: 'kept constants',
   setup(plugin) {
     plugin.initialOptions.write = false;
@@ -80,7 +81,7 @@ export const keptConstants = (rewrite = (text) => text, isCompact = false, isMan
       for (const { path, text } of outputFiles) {
         mkdirSync(dirname(path), { recursive: true });
         const code = withConst(text);
-        writeFileSync(path, isCompact ? compact(code, isMangled) : withoutIndentation(code), {
+        writeFileSync(path, isCompact ? compact(code, compactFormat) : withoutIndentation(code), {
           mode: text.startsWith('#!') ? 0o777 : 0o666,
         });
       }
