@@ -1,88 +1,147 @@
+import { writeFileSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { nanos, showRatio } from '../bench/format.ts';
 import { type CaseResult, measure, type Timing } from '../bench/harness.ts';
+import { busyWarning, machineTime } from '../bench/other-load.ts';
 import { casesWith, SUITES } from '../bench/suites.ts';
-import { chooseBackend } from '../kernels/backend.ts';
+import { type Backend, chooseBackend } from '../kernels/backend.ts';
+import { type LoadRound, loadRound } from '../loadtest/compare.ts';
+import { checkMemory } from '../loadtest/run.ts';
 import { errorMessage } from '../util/error-message.ts';
-import { EXIT_FAILED, integer } from './options.ts';
-import { complain, printJson, printLines } from './output/output.ts';
+import { summarize, summaryPage, summaryText } from './bench-summary.ts';
+import { EXIT_FAILED, integer, outputFile } from './options.ts';
+import { complain, printJson, printLines, warn } from './output/output.ts';
 
 interface BenchFlags {
   readonly json?: boolean;
+  readonly html?: string;
+  readonly cases?: boolean;
   readonly roundMs: number;
+  readonly nodes: number;
+  readonly loadRounds: number;
 }
 
 /** Rounds per benchmark case. Nine give a 96 % confidence interval for the speed ratio of the two backends. */
 const ROUNDS = 9;
 const NUMBER_WIDTH = 13;
+/** The filter that selects the load test alone. */
+const LOAD_TEST = 'loadtest';
+/** How long the machine is watched before the start, ms. */
+const LOOK_MS = 500;
 
 export function benchCommand(): Command {
   return new Command('bench')
     .description(
-      'Measures the native kernels beside their TypeScript versions, in half a minute.\nExits with 1 when their results differ.',
+      'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ.',
     )
     .argument('[filter]', 'only cases whose "suite/name" contains this text', knownFilter)
+    .option('--cases', 'print each case, as with a filter')
     .option('--json', 'print the results as JSON, and the progress on standard error')
-    .option('--round-ms <ms>', `time per backend in each of ${ROUNDS} rounds`, integer(0, 1000), 30)
+    .option('--html <file>', 'draw the ratios in this file', outputFile)
+    .option('--round-ms <ms>', `time per backend in each of ${ROUNDS} rounds`, integer(0, 1000), 15)
+    .option('--nodes <number>', 'nodes of the load test', integer(10, 10_000), 1000)
+    .option('--load-rounds <number>', 'runs of the load test per backend', integer(0, 100), 3)
     .addHelpText(
       'after',
-      `\nSuites: ${suiteNames()}\n\nExamples:\n  hearsay bench\n  hearsay bench digest --json > digest.json`,
+      `\nSuites: ${suiteNames()}\n\nExamples:\n  hearsay bench --html bench.html\n  hearsay bench digest --json > digest.json`,
     )
-    .action((filter: string | undefined, flags: BenchFlags) => run(filter ?? '', flags));
+    .action((filter: string | undefined, flags: BenchFlags) =>
+      run(filter ?? '', flags).catch((error: unknown) => {
+        complain(errorMessage(error));
+        process.exitCode = EXIT_FAILED;
+      }),
+    );
 }
 
 function suiteNames(): string {
-  return SUITES.map(({ name }) => name).join(', ');
+  return [...SUITES.map(({ name }) => name), LOAD_TEST].join(', ');
 }
 
 function knownFilter(filter: string): string {
-  if (casesWith(filter).length > 0) return filter;
+  if (filter === LOAD_TEST || casesWith(filter).length > 0) return filter;
   throw new InvalidArgumentError(`No case has this text. The suites are ${suiteNames()}.`);
 }
 
-async function run(filter: string, { json, roundMs }: BenchFlags): Promise<void> {
+async function run(filter: string, flags: BenchFlags): Promise<void> {
   const chosen = chooseBackend();
   const hasNative = chosen.name === 'native';
-  const backends = hasNative ? [chosen, chooseBackend('js')] : [chosen];
-  const cases = casesWith(filter);
   const environment = {
     cpu: cpus()[0]?.model.trim() ?? 'unknown CPU',
     cores: availableParallelism(),
     platform: `${process.platform}-${process.arch}`,
     node: process.version,
   };
+  const where = `${environment.cpu}, ${environment.cores} cores, ${environment.platform}, Node ${environment.node}`;
+  if (!hasNative && (filter === LOAD_TEST || flags.html !== undefined))
+    throw new Error(`there is nothing to compare without the addon: ${chosen.reason}`);
+  if (!flags.json) printLines([`hearsay bench  ${where}`]);
+  if (!hasNative) complain(`Only TypeScript is measured: ${chosen.reason}`, '');
+  const began = machineTime();
+  await delay(LOOK_MS);
+  const early = busyWarning(began, machineTime());
+  if (early) warn(early);
+
+  const results = await measureKernels(filter, hasNative ? [chosen, chooseBackend('js')] : [chosen], flags);
+  const warnings: string[] = [];
+  const load = hasNative && ['', LOAD_TEST].includes(filter) ? await measureLoad(flags, warnings) : [];
+  const busy = busyWarning(began, machineTime());
+  if (busy) warnings.push(busy);
+  const summary = summarize(results, load, flags.nodes);
+  if (flags.json)
+    printJson({ environment, backend: chosen.name, reason: chosen.reason, results, load, summary, warnings });
+  else if (hasNative) {
+    const proof = results.length > 0 ? 'Both backends produced the same bytes in every case.\n' : '';
+    process.stdout.write(`\n${summaryText(summary)}${proof}`);
+  }
+  for (const warning of warnings) warn(warning);
+  if (flags.html !== undefined) writeFileSync(flags.html, summaryPage(summary, results, where, warnings));
+}
+
+async function measureKernels(filter: string, backends: readonly Backend[], flags: BenchFlags): Promise<CaseResult[]> {
+  const cases = casesWith(filter);
+  const hasNative = backends.length > 1;
+  const showsCases = !flags.json && (flags.cases || filter !== '' || !hasNative);
   const nameWidth =
     Math.max(...cases.map(({ test }) => test.name.length)) + `  ${cases.length}/${cases.length} `.length;
   const row = (name: string, native: string, js: string, ratio: string): string =>
     `${name.padEnd(nameWidth)}${hasNative ? native.padStart(NUMBER_WIDTH) : ''}${js.padStart(NUMBER_WIDTH)}${hasNative ? `  ${ratio}` : ''}`;
   const time = (timing: Timing | undefined): string => (timing ? nanos(timing.medianNs) : '');
-
-  if (!json) {
-    const { cpu, cores, platform, node } = environment;
-    printLines([`hearsay bench  ${cpu}, ${cores} cores, ${platform}, Node ${node}`, 'Median ns per operation.']);
-  }
-  if (!hasNative) complain(`Only TypeScript is measured: ${chosen.reason}`, '');
+  if (showsCases && cases.length > 0) printLines(['Median ns per operation.']);
   const results: CaseResult[] = [];
   for (const [i, { id, suite, test }] of cases.entries()) {
     const count = `${i + 1}/${cases.length}`;
-    if (json) complain(`${count} ${id}`, '');
-    else if (suite !== results.at(-1)?.suite)
-      printLines(['', row(suite, 'native', 'TypeScript', 'speedup (96 % interval)')]);
+    const isNewSuite = suite !== results.at(-1)?.suite;
+    if (flags.json) complain(`${count} ${id}`, '');
+    else if (isNewSuite && showsCases) printLines(['', row(suite, 'native', 'TypeScript', 'speedup (96 % interval)')]);
+    else if (isNewSuite) complain(`kernels ${count}: ${suite}`, '  ');
     // A case blocks the event loop. Yield for one turn, so that the output can drain and a closed pipe can end the run.
     await new Promise(setImmediate);
-    let result: CaseResult;
-    try {
-      result = measure(suite, test, { roundMs, rounds: ROUNDS }, backends);
-    } catch (error) {
-      complain(errorMessage(error));
-      process.exitCode = EXIT_FAILED;
-      return;
-    }
+    const result = measure(suite, test, { roundMs: flags.roundMs, rounds: ROUNDS }, backends);
     results.push(result);
     const { native, js } = result.timings;
-    if (!json) printLines([row(`  ${count} ${test.name}`, time(native), time(js), showRatio(result))]);
+    if (showsCases) printLines([row(`  ${count} ${test.name}`, time(native), time(js), showRatio(result))]);
   }
-  if (json) printJson({ environment, backend: chosen.name, reason: chosen.reason, results });
-  else if (hasNative) printLines(['', 'Both backends produced the same bytes in every case.']);
+  return results;
+}
+
+/** A machine that cannot run the load test gets a warning, and still the results of the kernels. */
+async function measureLoad({ nodes, loadRounds }: BenchFlags, warnings: string[]): Promise<LoadRound[]> {
+  const rounds: LoadRound[] = [];
+  try {
+    for (let round = 1; round <= loadRounds; round++) {
+      checkMemory(nodes);
+      for (const backend of round % 2 === 1 ? (['native', 'js'] as const) : (['js', 'native'] as const)) {
+        complain(`load test ${rounds.length + 1}/${2 * loadRounds}: ${backend}`, '  ');
+        const result = await loadRound(backend, nodes, round);
+        rounds.push(result);
+        if (result.problem) warnings.push(`load test ${rounds.length}, ${backend}: ${result.problem}`);
+      }
+    }
+    return rounds;
+  } catch (error) {
+    warnings.push(`the load test did not run: ${errorMessage(error)}`);
+    return [];
+  }
 }

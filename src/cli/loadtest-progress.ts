@@ -68,9 +68,12 @@ export class LoadTestProgress {
     this.#output.line(`  ${this.#output.color.yellow(text)}`);
   }
 
-  #textOf({ phase, ms, view, live, packetsPerSecond, verdicts, verdictsExpected }: Progress): string {
-    const state =
-      verdictsExpected > 0 ? many(verdicts, 'dead declaration') : `${number(view.mean)} of ${number(live)} seen`;
+  #textOf({ phase, awaited, ms, view, live, packetsPerSecond, verdicts, verdictsExpected }: Progress): string {
+    const counts =
+      verdictsExpected > 0
+        ? `${number(verdicts)} of ${many(verdictsExpected, 'dead declaration')}`
+        : `${number(view.mean)} of ${number(live)} seen`;
+    const state = awaited === undefined ? counts : `waiting for ${awaited}`;
     return `${phase}  ${seconds(ms)}  ${state}  ${Math.round(packetsPerSecond / 1000)}k packets/s`;
   }
 }

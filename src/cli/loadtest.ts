@@ -50,8 +50,8 @@ export function loadTestCommand(): Command {
 Every node has its own engine and its own loopback address (on macOS: port), and
 they talk through the kernel. Scenarios:
 ${SCENARIOS.map(({ name, what }) => `  ${name.padEnd(16)} ${what}`).join('\n')}
-Exit code 0: done, and no live node was declared dead; 1: one was, or not all
-killed ones were (a partition ends so: each half declares the other dead); 2:
+Exit code 0: the scenario went as planned; 1: a node that was alive and
+reachable was declared dead, a killed one was not, or the nodes disagree; 2:
 wrong arguments, or too many nodes for this machine; 130: interrupted.`,
     )
     .option('-n, --nodes <number>', 'nodes', integer(2, 100_000), 1000)

@@ -145,7 +145,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./demos/anti-entropy.ts')).antiEntropyCommand(),
     },
     bench: {
-      summary: 'measure the native kernels beside their TypeScript versions',
+      summary: 'compare the addon with TypeScript: kernels and a load test',
       load: async () => (await import('./bench.ts')).benchCommand(),
     },
     loadtest: {

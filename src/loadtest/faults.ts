@@ -5,11 +5,11 @@ import type { Fault } from './types.ts';
 export class Faults {
   #fault: Fault | undefined;
   /** The nodes that the fault affects. */
-  concerned: ReadonlySet<number> = new Set();
+  #concerned: ReadonlySet<number> = new Set();
 
   set(fault: Fault | undefined): void {
     this.#fault = fault;
-    this.concerned = new Set(fault?.kind === 'some' ? fault.nodes : []);
+    this.#concerned = new Set(fault?.kind === 'some' ? fault.nodes : []);
   }
 
   /**
@@ -20,7 +20,7 @@ export class Faults {
     if (fault === undefined) return false;
     if (fault.kind === 'loss') return luck.unit() < fault.ratio;
     if (fault.kind === 'partition') return from < fault.border !== to < fault.border;
-    const isConcerned = this.concerned.has(to) || (!fault.oneWay && this.concerned.has(from));
+    const isConcerned = this.#concerned.has(to) || (!fault.oneWay && this.#concerned.has(from));
     if (!isConcerned || (fault.periodMs > 0 && Math.floor(nowMs / fault.periodMs) % 2 === 1)) return false;
     return luck.unit() < fault.ratio;
   }

@@ -9,18 +9,7 @@ export function htmlReport(report: LoadTestReport, where: string, backend: Backe
   const how = isSimulated ? 'simulated' : `${threads} thread${threads === 1 ? '' : 's'}, ${packets} UDP`;
   const problem = problemOf(report);
   const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}, ${backend === 'native' ? 'native' : 'TypeScript'} backend`;
-  return `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>hearsay loadtest: ${escapeHtml(title)}</title>
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<style>
-:root { color-scheme: light dark; --ink: #1d2430; --faint: #6b7686; --line: #d6dbe3; --paper: #fff; --a: #2166ac; --b: #d6604d; }
-@media (prefers-color-scheme: dark) { :root { --ink: #e4e8ee; --faint: #97a2b2; --line: #39424f; --paper: #14181e; --a: #6cb0e8; --b: #f0907f; } }
-body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 820px; margin: 2rem auto; padding: 0 1rem; }
-h1 { font-size: 1.4rem; } h2 { font-size: 1.05rem; margin-top: 2rem; }
-table { border-collapse: collapse; width: 100%; } td, th { text-align: right; padding: .25rem .6rem; border-bottom: 1px solid var(--line); font-variant-numeric: tabular-nums; }
-td:first-child, th:first-child { text-align: left; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; }
-svg { width: 100%; height: auto; } svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
-</style></head><body>
+  return `${pageHead(`hearsay loadtest: ${title}`)}
 <h1>${escapeHtml(title)}</h1>
 <p class="note">${how}, seed ${report.seed}, ${seconds(report.measuredMs)} measured. ${escapeHtml(where)}</p>
 ${problem === undefined ? '' : `<p class="bad">${escapeHtml(problem)}.</p>`}
@@ -37,6 +26,22 @@ ${isSimulated ? '' : machine(report)}
 ${differenceList(report)}
 </body></html>
 `;
+}
+
+/** The start of a report's page, up to the opening tag of its body. */
+export function pageHead(title: string): string {
+  return `<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><title>${escapeHtml(title)}</title>
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<style>
+:root { color-scheme: light dark; --ink: #1d2430; --faint: #6b7686; --line: #d6dbe3; --paper: #fff; --a: #2166ac; --b: #d6604d; }
+@media (prefers-color-scheme: dark) { :root { --ink: #e4e8ee; --faint: #97a2b2; --line: #39424f; --paper: #14181e; --a: #6cb0e8; --b: #f0907f; } }
+body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 820px; margin: 2rem auto; padding: 0 1rem; }
+h1 { font-size: 1.4rem; } h2 { font-size: 1.05rem; margin-top: 2rem; }
+table { border-collapse: collapse; width: 100%; } td, th { text-align: right; padding: .25rem .6rem; border-bottom: 1px solid var(--line); font-variant-numeric: tabular-nums; }
+td:first-child, th:first-child { text-align: left; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; }
+svg { width: 100%; height: auto; } svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
+</style></head><body>`;
 }
 
 function differenceList({ differences }: LoadTestReport): string {

@@ -36,7 +36,7 @@ import { ThreadProgress } from './thread-progress.ts';
 import { PASS_PACKETS, ThreadSockets } from './thread-sockets.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
-import { metaOfNode } from './zones.ts';
+import { metaOfNode, zoneOfNode } from './zones.ts';
 
 /**
  * Runs one thread's share of the nodes of a load test. Each node uses the production engine and driver, and all share a
@@ -121,13 +121,14 @@ export class LoadThread {
     this.#ports = ports;
     this.#sockets.ports = ports;
     const { index: first, nodes, threads } = this.#input;
-    let shared: EngineKernels | undefined;
+    // V8 collects the whole heap after every 64 MB of new buffers. So make all tables first, while the heap is small.
+    const all: EngineKernels[] = [];
+    for (let index = first; index < nodes; index += threads) all.push(this.#makeKernels(index, 0, all[0]));
     this.#keepHeartbeats();
-    for (let index = first; index < nodes; index += threads) {
-      const node = this.#startEngine(index, 0, shared);
-      shared ??= node.kernels;
+    for (const [i, kernels] of all.entries()) {
+      const node = this.#startEngine(first + i * threads, 0, kernels);
       this.#nodes.push(node);
-      this.#byIndex[index] = node;
+      this.#byIndex[node.index] = node;
     }
     // Creating thousands of nodes takes long, so start them only after all are created. Otherwise their timers would be
     // late.
@@ -146,8 +147,8 @@ export class LoadThread {
   }
 
   /** Creates the engine and the driver for a start or restart of a node. */
-  #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
-    const { engine, kernels } = this.#makeEngine(index, seed, shared);
+  #startEngine(index: number, seed: number, kernels: EngineKernels): LoadNode {
+    const engine = this.#makeEngine(index, seed, kernels);
     this.#world ??= this.#makeWorld(kernels);
     this.#sockets.shared?.useFastPath(index, kernels.table, addonEnvelope(envelopeOptionsOf(engine.config, kernels)));
     return {
@@ -171,15 +172,18 @@ export class LoadThread {
     };
   }
 
-  #makeEngine(
-    index: number,
-    seed: number,
-    shared: EngineKernels | undefined,
-  ): { engine: GossipEngine; kernels: EngineKernels } {
-    const { nodes, profile, tuning, zones } = this.#input;
+  #rngSeed(index: number, seed: number): number {
+    return (this.#input.seed + index + seed * this.#input.nodes) >>> 0;
+  }
+
+  #makeKernels(index: number, seed: number, shared: EngineKernels | undefined): EngineKernels {
+    const rngSeed = this.#rngSeed(index, seed);
+    return this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: this.#input.nodes, ...shared });
+  }
+
+  #makeEngine(index: number, seed: number, kernels: EngineKernels): GossipEngine {
+    const { profile, tuning, zones } = this.#input;
     const meta = metaOfNode(index, zones);
-    const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
-    const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
     const config: EngineConfig = PROFILES[profile]({
       // No compression: thousands of nodes share a few threads, so compressing their states would take most of the CPU
       // time.
@@ -200,9 +204,9 @@ export class LoadThread {
       nonces: NONCES,
       name: nameOf(index),
       address: addressOf(index, this.#ports),
-      rngSeed,
+      rngSeed: this.#rngSeed(index, seed),
     });
-    return { engine: new GossipEngine(config, kernels), kernels };
+    return new GossipEngine(config, kernels);
   }
 
   /**
@@ -225,13 +229,21 @@ export class LoadThread {
     while (first.engine.pollEvent()) {
       // Discard the events about the preloaded members.
     }
+    this.#time.stop(nowMs);
+    this.#heartbeats.setClock(nowMs, false);
+    const firstOfZone = new Map<string | undefined, GossipEngine>();
+    const onWritten = ({ index, driver, engine }: LoadNode): void => {
+      const zone = zoneOfNode(index, zones);
+      driver.turn((now) => engine.tableWritten(now, firstOfZone.get(zone)));
+      if (!firstOfZone.has(zone)) firstOfZone.set(zone, engine);
+    };
     preloadMembersLike(
       first.kernels,
       others.map(({ kernels }) => kernels),
+      (i) => onWritten(others[i] as LoadNode),
     );
-    this.#time.stop(nowMs);
-    this.#heartbeats.setClock(nowMs, false);
-    for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.tableWritten(now));
+    // It has merged the members instead, so it has not heard from them, and counts them differently.
+    first.driver.turn((now) => first.engine.tableWritten(now));
     this.#nodes.forEach(noteView);
   }
 
@@ -269,10 +281,10 @@ export class LoadThread {
 
   restart(indices: readonly number[], seed: number): void {
     for (const index of indices) {
-      this.#tally.restarted(index);
+      this.#tally.restarted(index, this.#nodes[0]?.engine.member(nameOf(index))?.incarnation);
       const node = this.#byIndex[index];
       if (!node) continue;
-      const started = this.#startEngine(index, 1 + seed, node.kernels);
+      const started = this.#startEngine(index, 1 + seed, this.#makeKernels(index, 1 + seed, node.kernels));
       node.driver.stop();
       Object.assign(node, started);
       const peers = Array.from({ length: 3 }, () => addressOf(this.#luck.below(this.#input.nodes), this.#ports));
@@ -300,7 +312,7 @@ export class LoadThread {
   setFault(fault: Fault | undefined): void {
     this.#faults.set(fault);
     this.#heartbeats.isBypassed = fault !== undefined;
-    this.#tally.faulty = this.#faults.concerned;
+    this.#tally.expect(fault);
   }
 
   /** Makes the node with this index broadcast a message. Does nothing when the node belongs to another thread. */

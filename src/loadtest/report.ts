@@ -211,7 +211,8 @@ export function problemOf(report: LoadTestReport): string | undefined {
     return `${(verdictsExpected - verdicts).toLocaleString('en-US')} dead declarations are missing`;
   if (broadcasts && broadcasts.delivered !== broadcasts.expected)
     return `${broadcasts.delivered.toLocaleString('en-US')} deliveries of broadcasts, not ${broadcasts.expected.toLocaleString('en-US')}`;
-  return joinMs === undefined && start === 'join' ? 'not all nodes saw all others in time' : undefined;
+  if (joinMs === undefined && start === 'join') return 'not all nodes saw all others in time';
+  return report.areAllAgreed ? undefined : 'in the end, not all nodes see exactly the live ones';
 }
 
 /** The minimum, mean and maximum number of members that a node sees, over the nodes of all threads. */

@@ -1,6 +1,7 @@
 import { freemem, totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import type { BackendName } from '../kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
@@ -47,6 +48,8 @@ export interface LoadTestOptions {
 /** Reported about once a second. */
 export interface Progress {
   readonly phase: string;
+  /** What the test waits for before its scenario, to follow the words "waiting for". */
+  readonly awaited?: string | undefined;
   /** False before the scenario has begun. */
   readonly isMeasured: boolean;
   readonly ms: number;
@@ -75,17 +78,26 @@ const YOUNG_MB = 128;
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
-/** The number of rounds in which the rehearsal (see #rehearse()) kills extra nodes, called spares. */
-const REHEARSAL_KILLS = 3;
+/** The rehearsal (see #rehearse()) kills extra nodes, called spares, in up to this many rounds. */
+const REHEARSAL_ROUNDS_MAX = 3;
+/** After this many spares V8 has compiled the code, and another round would only cost every node more work. */
+const SPARES_ENOUGH = 24;
 /**
  * Each rehearsal round kills one spare node per this many regular nodes, rounded down. A cluster below this size
  * deliberately gets no spares: confirming a death takes a majority, and dead spares would make that harder to reach.
  */
 const NODES_PER_SPARE = 150;
-const REHEARSAL_SETTLES = 2;
 const REHEARSAL_MS_MAX = 30_000;
 /** The longest wait for overloaded threads to catch up, so that their timers fire on time again, ms. */
 const BACKLOG_MS_MAX = 60_000;
+
+/**
+ * Lets the threads that start next begin with the heap that they will need. V8 would otherwise grow it in small steps,
+ * and collect all of it at each. `resourceLimits` has no initial sizes.
+ */
+function sizeHeaps(nodesPerThread: number): void {
+  setFlagsFromString(`--initial-old-space-size=${Math.ceil(64 + (nodesPerThread * BYTES_PER_NODE * 1.5) / 2 ** 20)}`);
+}
 
 function bytesPerRow(hasZones: boolean): number {
   return BYTES_PER_ROW + (hasZones ? ZONE_BYTES_PER_ROW : 0);
@@ -154,6 +166,7 @@ class LoadFleet implements Stage {
   #packets: 'dgram' | 'batched' = 'batched';
   #originMs = performance.now();
   #phase = 'starting';
+  #awaited: string | undefined;
   #restarts = 0;
   #broadcasts = 0;
   #lastPackets = 0;
@@ -165,7 +178,7 @@ class LoadFleet implements Stage {
     this.nodes = options.nodes;
     const { nodes, rehearse, scenario } = options;
     this.#spares = rehearse && !scenario.rehearse && !scenario.startsAlone ? Math.floor(nodes / NODES_PER_SPARE) : 0;
-    this.#killedNodes = new KilledNodes(nodes + REHEARSAL_KILLS * this.#spares, new Prng(options.seed));
+    this.#killedNodes = new KilledNodes(nodes + this.#rounds * this.#spares, new Prng(options.seed));
   }
 
   async run(): Promise<LoadTestReport> {
@@ -201,6 +214,10 @@ class LoadFleet implements Stage {
       ...processFacts(this.#cpu, measuredMs),
     });
     return { ...report, differences: differencesOf(report, this.#rehearses, Boolean(this.#options.zones)) };
+  }
+
+  get #rounds(): number {
+    return Math.min(REHEARSAL_ROUNDS_MAX, Math.ceil(SPARES_ENOUGH / this.#spares));
   }
 
   get #rehearses(): boolean {
@@ -281,6 +298,7 @@ class LoadFleet implements Stage {
       await this.joinAll(JOIN_MS);
     } else {
       this.#phase = 'preloading members';
+      this.#awaited = 'every node to get the member list';
       // Take a sample now only to show the user this phase, which may be long. Then remove it from `#trace`, which
       // should begin after the members are preloaded.
       await this.#observe();
@@ -290,10 +308,12 @@ class LoadFleet implements Stage {
       this.#sendAll({ kind: 'go' });
       this.#joinMs = performance.now() - fromMs;
     }
+    if (this.#rehearses) await this.#rehearse();
     this.#phase = 'settling';
+    this.#awaited = 'the nodes to become idle';
     await this.wait(settleMs);
     await this.#untilOnTime();
-    if (this.#rehearses) await this.#rehearse();
+    this.#awaited = undefined;
   }
 
   /**
@@ -302,14 +322,11 @@ class LoadFleet implements Stage {
    * compilation, which would distort the result.
    */
   async #rehearse(): Promise<void> {
-    this.#phase = 'rehearsing';
+    this.#phase = 'warming up';
+    this.#awaited = 'a trial run that lets V8 compile the code';
     const { scenario } = this.#options;
     if (scenario.rehearse) await scenario.rehearse(this);
-    else for (let i = 0; i < REHEARSAL_KILLS; i++) await this.#killSpares(this.nodes + i * this.#spares);
-    await this.#untilOnTime();
-    // Wait until the cluster is idle again. The rehearsal's gossip continues for some seconds, and members become idle
-    // five periods after it ends.
-    await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
+    else for (let i = 0; i < this.#rounds; i++) await this.#killSpares(this.nodes + i * this.#spares);
     this.#broadcasts = 0;
     this.#killedNodes.reset();
     this.#trace.length = 0;
@@ -360,6 +377,7 @@ class LoadFleet implements Stage {
     const progress = progressMemory(threads);
     const startedMs = Date.now();
     this.#waiting = threads;
+    sizeHeaps(nodes / threads);
     const bound = this.#ready();
     for (let index = 0; index < threads; index++) {
       const rejoinIntervalMs = this.#options.rejoinIntervalMs ?? 30_000;
@@ -464,6 +482,7 @@ class LoadFleet implements Stage {
     this.#trace.push([Math.round(ms), view.min, view.mean, view.max, Math.round(packetsPerSecond)]);
     this.#options.progress({
       phase: this.#phase,
+      awaited: this.#awaited,
       isMeasured: this.#phase === this.#options.scenario.name,
       ms,
       view,

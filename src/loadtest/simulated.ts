@@ -135,7 +135,7 @@ class SimulatedFleet implements Stage {
   restart(indices: readonly number[]): void {
     this.#killedNodes.restart(indices);
     for (const index of indices) {
-      this.#tally.restarted(index);
+      this.#tally.restarted(index, this.#simulation.node(nameOf(0)).engine.member(nameOf(index))?.incarnation);
       this.#before.delete(nameOf(index));
       this.#simulation.restart(nameOf(index));
       const peers = Array.from({ length: PEERS }, () => this.#simulation.node(nameOf(this.#prng.below(this.nodes))));
@@ -163,7 +163,7 @@ class SimulatedFleet implements Stage {
     this.#undo?.();
     this.#undo = undefined;
     this.#faults.set(fault);
-    this.#tally.faulty = this.#faults.concerned;
+    this.#tally.expect(fault);
     if (fault === undefined) return;
     const names = Array.from({ length: this.nodes }, (_, index) => nameOf(index));
     if (fault.kind === 'loss') this.#undo = this.#simulation.rule(lossAt(names, fault.ratio));

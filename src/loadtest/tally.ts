@@ -3,7 +3,7 @@ import type { GossipEvent } from '../protocol/base/types.ts';
 import { JournalEntry, journalEnd } from '../protocol/table/journal.ts';
 import { STATUS } from '../wire/constants.ts';
 import { indexOfInterned, indexOfName } from './addresses.ts';
-import { LATENCY_BUCKETS, type Sample } from './types.ts';
+import { type Fault, LATENCY_BUCKETS, type Sample } from './types.ts';
 
 /** The maximum size of `#accused`, the set of live nodes that were wrongly declared dead. */
 const ACCUSED_MAX = 1000;
@@ -22,7 +22,11 @@ export class Tally {
    * The nodes that a network fault affects. Dead declarations by or about these nodes do not count as false positives,
    * because a node that receives no packets has to conclude that the others have failed.
    */
-  faulty: ReadonlySet<number> = new Set();
+  #faulty: ReadonlySet<number> = new Set();
+  /** Where a partition has divided the nodes. Each side has to declare the other dead. */
+  #border = 0;
+  /** For each restarted node, the last incarnation of the process that was killed. */
+  readonly #endedIncarnations = new Map<number, number>();
   /**
    * The time at which each node was killed, or NaN while it runs. This is an array because a Map lookup would cost as
    * much as all other work for a dead declaration.
@@ -50,7 +54,14 @@ export class Tally {
     this.#killedAtMs[node] = atMs;
   }
 
-  restarted(node: number): void {
+  /** Declarations that this fault causes are no false positives, also when they arrive after its end. */
+  expect(fault: Fault | undefined): void {
+    if (fault?.kind === 'some') this.#faulty = new Set(fault.nodes);
+    else if (fault?.kind === 'partition') this.#border = fault.border;
+  }
+
+  restarted(node: number, endedIncarnation = 1): void {
+    this.#endedIncarnations.set(node, endedIncarnation);
     this.#killedAtMs[node] = Number.NaN;
   }
 
@@ -60,7 +71,8 @@ export class Tally {
 
   /** Counts an event from a live node. */
   count(observer: number, event: GossipEvent, atMs: number): void {
-    if (event.type === 'dead') this.#countDeclaration(observer, indexOfName(event.member.name), atMs);
+    if (event.type === 'dead')
+      this.#countDeclaration(observer, indexOfName(event.member.name), event.member.incarnation, atMs);
     else if (event.type === 'suspect' && !this.isKilled(indexOfName(event.member.name))) this.#suspicions++;
     else if (event.type === 'alive') this.#refutations++;
   }
@@ -76,7 +88,7 @@ export class Tally {
       else if (kind === CHANGE_KIND.suspect)
         this.#suspicions += Number(!this.isKilled(indexOfInterned(names, entry.nameId)));
       else if (status === STATUS.dead && prevStatus <= STATUS.suspect)
-        this.#countDeclaration(observer, indexOfInterned(names, entry.nameId), atMs);
+        this.#countDeclaration(observer, indexOfInterned(names, entry.nameId), entry.incarnation, atMs);
     }
     return end;
   }
@@ -112,10 +124,12 @@ export class Tally {
     return firsts;
   }
 
-  #countDeclaration(observer: number, subject: number, atMs: number): void {
+  #countDeclaration(observer: number, subject: number, incarnation: number, atMs: number): void {
     if (this.#firsts[subject] === -1 || !this.isKilled(subject)) this.#onDeclared(subject);
     if (!this.isKilled(subject)) {
-      if (this.faulty.has(observer) || this.faulty.has(subject)) return;
+      if (this.#faulty.has(observer) || this.#faulty.has(subject)) return;
+      if (observer < this.#border !== subject < this.#border) return;
+      if (incarnation <= (this.#endedIncarnations.get(subject) ?? -1)) return;
       this.falsePositives++;
       if (this.#accused.size < ACCUSED_MAX) this.#accused.add(subject);
       return;

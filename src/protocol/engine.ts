@@ -112,15 +112,16 @@ export class GossipEngine {
 
   /**
    * Call this after the driver has written the member table itself (preloadMembersLike()). Everything that depends
-   * on the table is then calculated again.
+   * on the table is then calculated again, or copied from `like`: an engine of the same zone that has just made this call
+   * with the same rows. That saves a load test several scans of each of its tables.
    */
-  tableWritten(nowMs: number): void {
+  tableWritten(nowMs: number, like?: GossipEngine): void {
     this.#advance(nowMs);
-    this.#parts.scope.reset();
+    this.#parts.scope.reset(like && like.#parts.scope);
     this.#parts.ring.wake(nowMs);
     this.#parts.ticks.wake();
     this.#parts.ring.findNeighbours();
-    this.#parts.fast?.leaders.forget();
+    this.#parts.fast?.leaders.forget(like && like.#parts.fast?.leaders);
     this.#parts.fast?.leaders.update();
     this.#parts.pushPull.scheduleRegularly(nowMs);
   }

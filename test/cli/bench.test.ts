@@ -1,6 +1,9 @@
 // @module-tag slow
+import { readFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { benchBackends } from '../../src/bench/harness.ts';
+import { busyWarning } from '../../src/bench/other-load.ts';
+import { summarize, summaryPage } from '../../src/cli/bench-summary.ts';
 import { Machine } from './machine.ts';
 
 const machine = new Machine();
@@ -12,6 +15,29 @@ test('bench --json reports its progress, and each backend of the chosen cases', 
   expect([code, output]).toEqual([0, expect.stringContaining('1/1 packet-codec/one ping')]);
   const { results } = JSON.parse(output.slice(output.indexOf('{'), output.lastIndexOf('}') + 1));
   expect(results.map(({ timings }) => Object.keys(timings))).toEqual([benchBackends().map(({ name }) => name)]);
+});
+
+test.runIf(benchBackends().length > 1)(
+  'bench compares the backends in a load test, and draws the ratios',
+  async () => {
+    const page = machine.write('bench.html', '');
+    const args = ['bench', 'loadtest', '--nodes', '10', '--load-rounds', '2', '--html', page];
+    const { code, output } = await machine.run(args, { HEARSAY_BACKEND: 'auto' });
+    expect([code, output.match(/(?<=load test \d\/4: )\w+/g)]).toEqual([0, ['native', 'js', 'js', 'native']]);
+    expect(output).toMatch(/^10 nodes, 10 % fail: CPU +[\d.]+x +[\d.]+ to [\d.]+ +[\d,]+ ms \/ [\d,]+ ms$/m);
+    expect(readFileSync(page, 'utf8').match(/<svg|NaN|undefined/g)).toEqual(['<svg', '<svg', '<svg']);
+  },
+  120_000,
+);
+
+test('the summary keeps ratios near and below 1, and its page has the warning of a busy machine', () => {
+  const results = [0.8, 1, 13].map((median) => ({ suite: 'a', name: '<b>', ratio: { median, low: 0.5, high: 20 } }));
+  const summary = summarize(results, [], 10);
+  expect(summary).toEqual([{ name: 'a', median: 1, low: 0.8, high: 13, basis: '3 cases' }]);
+  const [quiet, busy] = [50, 600].map((othersMs) => busyWarning({ allMs: 0, othersMs: 0 }, { allMs: 1000, othersMs }));
+  expect(quiet).toBeUndefined();
+  const page = summaryPage(summary, results, 'here', [busy]);
+  expect([page.includes('other processes take 60 %'), page.includes('<b>')]).toEqual([true, false]);
 });
 
 test('without the addon, bench says why and measures TypeScript', async () => {

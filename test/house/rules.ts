@@ -130,10 +130,10 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   },
   loadtest: {
     rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'driver', 'transport', 'transport/port', 'sim'],
-    modules: ['node:os', 'node:perf_hooks', 'node:timers/promises', 'node:worker_threads'],
+    modules: ['node:os', 'node:perf_hooks', 'node:timers/promises', 'node:v8', 'node:worker_threads'],
   },
   // The microbenchmarks of `hearsay bench` and `make bench`.
-  bench: { rooms: [...ALL_KERNELS, 'wire'], modules: ['node:crypto', 'tinybench'] },
+  bench: { rooms: [...ALL_KERNELS, 'wire'], modules: ['node:crypto', 'node:os', 'tinybench'] },
   // It uses hearsay as any program does.
   agent: {
     rooms: ['util', 'wire/constants', 'cluster', 'registry', 'metrics', 'root'],

@@ -187,6 +187,7 @@ describe('a simulated load test', () => {
     };
     const report = await simulate({ scenario });
     expect(report).toMatchObject({ live: 36, seen: { min: 40, max: 40 }, areAllAgreed: false });
+    expect(problemOf({ ...report, verdictsExpected: 0 })).toBe('in the end, not all nodes see exactly the live ones');
     expect(problemOf(report)).toBe('144 dead declarations are missing');
     const html = htmlReport(report, '', 'js');
     expect(html).toContain('<p class="bad">144 dead declarations are missing.</p>');
@@ -201,8 +202,7 @@ describe('a simulated load test', () => {
       const report = await simulate({ nodes, scenario: scenarioOf(name), durationMs: 3000, rejoinIntervalMs: 1000 });
       const live = nodes - (/^kill|flip|some$/.test(name) ? report.killed : 0);
       expect(report).toMatchObject({ live, areAllAgreed: true });
-      // A member that comes back after half a second may be declared dead for the life that has ended.
-      if (name !== 'partition' && name !== 'rolling-restart') expect(report.accused).toBe(0);
+      expect(problemOf(report)).toBeUndefined();
       expect(report.verdicts).toBeGreaterThanOrEqual(report.verdictsExpected);
       expect(report.perNode.packets.mean).toBeGreaterThan(1);
     },

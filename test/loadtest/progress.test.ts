@@ -28,9 +28,15 @@ function linesOf(seconds: number, at: (second: number) => Partial<Progress>): st
 describe('the progress of a load test', () => {
   it('goes to a pipe every five seconds', () => {
     expect(linesOf(12, (second) => ({ verdicts: 5000 * second }))).toEqual([
-      'kill-10%  0.00 s  0 dead declarations  5k packets/s',
-      'kill-10%  5.00 s  25,000 dead declarations  5k packets/s',
-      'kill-10%  10.0 s  50,000 dead declarations  5k packets/s',
+      'kill-10%  0.00 s  0 of 90,000 dead declarations  5k packets/s',
+      'kill-10%  5.00 s  25,000 of 90,000 dead declarations  5k packets/s',
+      'kill-10%  10.0 s  50,000 of 90,000 dead declarations  5k packets/s',
+    ]);
+  });
+
+  it('says what it waits for before the scenario', () => {
+    expect(linesOf(0, () => ({ phase: 'settling', isMeasured: false, awaited: 'idle nodes' }))).toEqual([
+      'settling  0.00 s  waiting for idle nodes  5k packets/s',
     ]);
   });
 

@@ -50,9 +50,14 @@ function preloadGroup(group: readonly EngineKernels[]): void {
 
 /**
  * Copies the members of `source` to other tables. All tables must share its interners, and their own members must be
- * rows of `source`. Afterwards none of the engines has updates queued for gossip.
+ * rows of `source`. Afterwards none of the engines has updates queued for gossip. `onCopied` gets each index in
+ * `others` while that table is still in the CPU's cache.
  */
-export function preloadMembersLike(source: EngineKernels, others: readonly EngineKernels[]): void {
+export function preloadMembersLike(
+  source: EngineKernels,
+  others: readonly EngineKernels[],
+  onCopied?: (index: number) => void,
+): void {
   const { table: from, names, profiles } = source;
   const word = (offset: number): number => from.u32[offset >>> 2] as number;
   const count = word(TABLE.rowTop);
@@ -69,7 +74,7 @@ export function preloadMembersLike(source: EngineKernels, others: readonly Engin
   }
   const order = Uint32Array.from({ length: count }, (_, i) => i);
   const digests = digestsOf(words);
-  for (const { table, queue } of others) {
+  for (const [index, { table, queue }] of others.entries()) {
     const own = table.rowsOffset + ((table.u32[TABLE.selfSlot >>> 2] as number) - 1) * ROW.stride;
     const nameId = table.u32[(own + ROW.nameId) >>> 2] as number;
     const profileId = table.u32[(own + ROW.profileId) >>> 2] as number;
@@ -85,6 +90,7 @@ export function preloadMembersLike(source: EngineKernels, others: readonly Engin
     // referred to its own, so undo the double count.
     addReferences(names, nameId, -1);
     addReferences(profiles, profileId, -1);
+    onCopied?.(index);
   }
 }
 

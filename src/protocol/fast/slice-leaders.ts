@@ -79,11 +79,19 @@ export class SliceLeaders {
     this.isLeader = this.#leader.slot === members.selfSlot && this.hasSlices;
   }
 
-  /** Forgets all leaders, so that they are searched for again. */
-  forget(): void {
+  /** Forgets all leaders, so that they are searched for again, or taken from `like`, which has the same members. */
+  forget(like?: SliceLeaders): void {
     this.#leader.slot = -1;
     this.#bits = -1;
     this.#all = undefined;
+    if (like === undefined) return;
+    this.#bits = like.#bits;
+    this.#searchedCount = like.#searchedCount;
+    this.#plainCount = like.#plainCount;
+    this.#legacySlot = like.#legacySlot;
+    this.#followers = undefined;
+    const { slot, rank } = like.#allLeaders()[sliceOf(this.#ownRank, this.#bits)] as Leader;
+    if (slot >= 0) this.#setLeader(this.#leader, slot, rank);
   }
 
   /** True while the leaders are known. It is false from forget() until they are needed again. */

@@ -32,8 +32,8 @@ export interface Scope {
   /** Called when a member has changed. */
   onMemberChange(slot: number): void;
   onMemberChanges(slots: Int32Array): void;
-  /** Called after the driver has written the member table directly. */
-  reset(): void;
+  /** Called after the driver has written the member table directly. `like` is an equal scope that can be copied. */
+  reset(like?: Scope): void;
 }
 
 /** Maximum number of remote zones that we send updates to. Bounded because anybody can invent zones. */

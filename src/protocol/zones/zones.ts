@@ -1,7 +1,8 @@
 import { type EngineKernels, PICK } from '../../kernels/contract.ts';
+import { assert } from '../../util/assert.ts';
 import type { Prng } from '../../util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
+import { type Scope, ZONES_MAX, type ZoneScope } from '../table/scope.ts';
 import { setPickedSlot } from '../table/table-fields.ts';
 import type { TableView } from '../table/table-view.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
@@ -46,6 +47,8 @@ export class Zones implements ZoneScope {
    */
   #near: Int32Array = new Int32Array(0);
   #nearCount = 0;
+  /** Other scopes use `#idAt` and `#near` too (copy on write). Any of them may shuffle `#near`, which has no order. */
+  #isShared = false;
   #own: Zone | undefined;
 
   constructor(kernels: EngineKernels, members: TableView, unverified: UnverifiedMembers, prng: Prng, layerId: number) {
@@ -154,6 +157,7 @@ export class Zones implements ZoneScope {
   onMemberChange(slot: number): void {
     const id = this.#readId(slot);
     if (id !== (this.#idAt[slot] ?? FREE)) {
+      this.#unshare();
       this.#remove(slot);
       this.#add(slot, id);
     }
@@ -161,10 +165,15 @@ export class Zones implements ZoneScope {
     if (this.#members.selfSlot === slot && this.#byId[id] !== this.#own) this.reset();
   }
 
-  reset(): void {
+  reset(like?: Scope): void {
     const { slotsEnd, selfSlot } = this.#members;
     this.#zones.clear();
     this.#byId.length = NO_ZONE + 1;
+    if (like instanceof Zones) {
+      this.#copy(like);
+      return;
+    }
+    this.#unshare();
     this.#idAt = new Int32Array(slotsEnd);
     this.#nearCount = 0;
     // Read our own zone first, because it decides who is in our scope.
@@ -173,6 +182,27 @@ export class Zones implements ZoneScope {
       this.#add(slot, this.#readId(slot));
       this.#noteMember(slot);
     }
+  }
+
+  #copy(like: Zones): void {
+    for (const zone of like.#zones.values()) {
+      const copy = { ...zone, relays: like.#relaysOf(zone) };
+      this.#zones.set(zone.name, copy);
+      this.#byId[zone.id] = copy;
+    }
+    this.#idAt = like.#idAt;
+    this.#near = like.#near;
+    this.#isShared = like.#isShared = true;
+    this.#nearCount = like.#nearCount;
+    this.#own = this.#zoneIn(this.#members.selfSlot);
+    assert(this.own === like.own, 'a scope is copied within its zone');
+  }
+
+  #unshare(): void {
+    if (!this.#isShared) return;
+    this.#idAt = this.#idAt.slice();
+    this.#near = this.#near.slice();
+    this.#isShared = false;
   }
 
   #zoneIn(slot: number): Zone | undefined {
