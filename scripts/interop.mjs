@@ -52,6 +52,7 @@ const SUITES = {
   tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   runtimes: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   installs: { prepare: () => ({ TOOLS: installPackages('tools') }) },
+  'node-tools': { wrapper: isolation, prepare: prepareNodeTools },
   attack: {},
   bursts: {},
   uws: { prepare: () => ({ UWS: installUws() }) },
@@ -319,6 +320,11 @@ function unpackDebian(name, program, libraries = '') {
   run('sh', ['-c', `(${fetch}) || { apt-get update -qq && ${fetch}; }`], { cwd: folder, stdio: 'ignore' });
   if (!existsSync(join(folder, program))) throw new Unavailable(`Debian's ${name} could not be fetched`);
   return folder;
+}
+
+function prepareNodeTools() {
+  if (`${process.platform}-${process.arch}` !== 'linux-x64') throw new Unavailable('it needs Linux on x64', false);
+  return { NODE_TOOLS: installPackages('node-tools') };
 }
 
 function preparePostgres() {

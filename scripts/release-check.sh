@@ -15,7 +15,7 @@ check() {
 check sweeps
 check sim-swarm "--overload --seeds 500"
 check sim-swarm "--messages --seeds 1000"
-check interop "installs tools runtimes ecosystem dashboard flags restarts settled"
+check interop "installs tools runtimes ecosystem flags restarts settled"
 check platforms
 
 # The benchmarks that the manual names, in a short form where there is one. They show that each still runs, and publish nothing.

@@ -4,6 +4,9 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
+/** Only ends a test that hangs. On a busy machine, a browser takes many times as long. */
+export const SLOW_BROWSER = { timeout: 240_000 };
+
 export interface Look {
   readonly width?: number;
   readonly height?: number;
@@ -34,6 +37,7 @@ export async function openPage(browser: Browser, url: string, look: Look = {}): 
     hasTouch: isPhone,
     deviceScaleFactor: sharpness,
   });
+  page.setDefaultTimeout(SLOW_BROWSER.timeout / 2);
   const complaints: string[] = [];
   const { host } = new URL(url);
   page.on('console', (message) => complaints.push(`${message.type()}: ${message.text()}`));

@@ -4,14 +4,14 @@ import { fileURLToPath } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { VIEWS } from '../../src/dashboard/state/route.ts';
-import { accessibilityComplaints, type Look, openBrowser, openPage } from '../dashboard/browser.ts';
+import { accessibilityComplaints, type Look, openBrowser, openPage, SLOW_BROWSER } from '../dashboard/browser.ts';
 import { SyntheticCluster } from '../dashboard/synthetic/cluster.ts';
 import { type SyntheticServer, serveSynthetic } from '../dashboard/synthetic/server.ts';
 
 const DASHBOARD = fileURLToPath(new URL('../../dist/dashboard', import.meta.url));
 const SIZES = [1, 3, 300, 10_000];
 
-describe('the dashboard in Chromium, with a synthetic cluster', () => {
+describe('the dashboard in Chromium, with a synthetic cluster', SLOW_BROWSER, () => {
   let browser: Browser;
   const clusters = new Map<number, { readonly cluster: SyntheticCluster; readonly server: SyntheticServer }>();
   const pages: Page[] = [];
@@ -163,7 +163,7 @@ describe('the dashboard in Chromium, with a synthetic cluster', () => {
     await page.keyboard.press('Escape');
     await page.getByRole('heading', { name: 'Worth a look' }).waitFor();
     for (const [i, view] of VIEWS.entries()) {
-      await page.keyboard.press(String(i + 1));
+      await page.keyboard.press(String((i + 1) % 10));
       await page.locator('nav a[aria-current]', { hasText: view }).waitFor();
     }
     await page.keyboard.press(String(VIEWS.indexOf('events') + 1));

@@ -3,13 +3,13 @@ import { Cluster } from 'hearsay';
 import { actors } from 'hearsay/actors';
 import { expect, onTestFinished, test } from 'vitest';
 import { Machine } from '../cli/machine.ts';
-import { accessibilityComplaints, openBrowser, openPage } from '../dashboard/browser.ts';
+import { accessibilityComplaints, openBrowser, openPage, SLOW_BROWSER } from '../dashboard/browser.ts';
 
 const PICTURES = 'out/interop/dashboard';
 const MARKUP = '<img src=x onerror=alert(1)>';
 const quiet = { debug() {}, info() {}, warn() {}, error() {} };
 
-test('an operator sees topics, failing calls, lost actors, backends and warnings', { timeout: 240_000 }, async () => {
+test('an operator sees topics, failing calls, lost actors, backends and warnings', SLOW_BROWSER, async () => {
   // With `lan`, the start of a browser on a busy machine does not look like a failure.
   const common = { bind: '127.0.0.1:0', profile: 'lan', logger: quiet } as const;
   const a = await Cluster.start({ ...common, name: 'web-1' });
@@ -41,7 +41,6 @@ test('an operator sees topics, failing calls, lost actors, backends and warnings
   }, 50);
   onTestFinished(() => clearInterval(work));
   const { page, complaints } = await openPage(browser, `${url}/#programs`);
-  page.setDefaultTimeout(90_000);
   await page.getByRole('heading', { name: /^carts fails 50 % of its calls/ }).waitFor();
   await page.getByRole('row', { name: /^orders [1-9][\d.]* 1 [\d,]+ 0$/ }).waitFor();
   await page.getByRole('cell', { name: MARKUP, exact: true }).waitFor();

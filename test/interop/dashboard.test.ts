@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { openBrowser, openPage } from '../dashboard/browser.ts';
+import { openBrowser, openPage, SLOW_BROWSER } from '../dashboard/browser.ts';
 import { AgentProcess } from './agent-process.ts';
 
 const uws = process.env['INTEROP_UWS'];
@@ -24,7 +24,7 @@ describe.each(uws ? ['node', 'uws'] : ['node'])('the dashboard of a real cluster
     return new RegExp(`${words}(\\S+)`).exec(line)?.[1] ?? '';
   }
 
-  test('a member that is killed is seen to fail, and the page says why', async () => {
+  test('a member that is killed is seen to fail, and the page says why', SLOW_BROWSER, async () => {
     const environment = uws ? [`NODE_PATH=${join(uws, 'node_modules')}`] : [];
     const args = ['--bind', '127.0.0.1:0', '--http-server', server];
     const first = await AgentProcess.startWith(environment, 'first', ...args);

@@ -42,7 +42,7 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
         <table>
           <thead>
             <tr>
-              <th>Topic</th>
+              <th class="long">Topic</th>
               <th class="num">Messages/s</th>
               <th class="wide">Share</th>
               <th class="num">Subscribers</th>
@@ -84,7 +84,7 @@ function Members({ summary: { members, silent } }: { readonly summary: ProgramsS
             <th>Member</th>
             <th>Version</th>
             <th>Backend</th>
-            <th class="warnings">Warnings</th>
+            <th class="long">Warnings</th>
           </tr>
         </thead>
         <tbody>
