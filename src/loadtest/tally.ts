@@ -71,9 +71,11 @@ export class Tally {
 
   /** Counts an event from a live node. */
   count(observer: number, event: GossipEvent, atMs: number): void {
-    if (event.type === 'dead')
-      this.#countDeclaration(observer, indexOfName(event.member.name), event.member.incarnation, atMs);
-    else if (event.type === 'suspect' && !this.isKilled(indexOfName(event.member.name))) this.#suspicions++;
+    if (event.type === 'dead') {
+      const { name, incarnation, startedMs } = event.member;
+      // When only a restart reveals a crash, the event has the new incarnation, but no start time.
+      this.#countDeclaration(observer, indexOfName(name), startedMs === 0 ? 0 : incarnation, atMs);
+    } else if (event.type === 'suspect' && !this.isKilled(indexOfName(event.member.name))) this.#suspicions++;
     else if (event.type === 'alive') this.#refutations++;
   }
 
