@@ -598,9 +598,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Calls shutdown() and then exits the process, on SIGTERM, on SIGINT, and when a `node:cluster` worker is
-   * disconnected. A second signal exits at once. If shutdown() rejects, the error is printed and the exit code is 1.
-   * The process waits for all its members that have made this call. Returns a function that undoes it. Throws
-   * ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
+   * disconnected. A second signal exits at once. If shutdown() rejects, the error is printed, and the exit code is 1
+   * unless closing has only timed out. The process waits for all its members that have made this call. Returns a
+   * function that undoes it. Throws ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
     shutdownArguments(options);

@@ -142,3 +142,18 @@ test('a slow reader of a topic is told what it has lost, and its subscription en
   reader.abort();
   expect((await agent.cluster.stats()).topics[0].subscribers).toBe(0);
 });
+
+test('a reader of a topic gets what is published, and its gaps are shown and counted', async () => {
+  const { sim, agent, a } = await start();
+  const route = programRoutes(agent).find(({ path }) => path === '/v1/hearsay/topic');
+  const { body } = await route.handle({ caller: new AbortController(), query: new URLSearchParams('name=orders') });
+  const next = async () => JSON.parse((await body.next()).value);
+  await next();
+  await sim.runAsync(3000);
+  await a.publish('orders', 'apple');
+  await sim.runAsync(3000);
+  sim.crash('a');
+  await sim.runAsync(30_000);
+  expect([await next(), await next()]).toMatchObject([{ from: 'a', data: 'apple' }, { kind: 'gap' }]);
+  expect((await agent.programs.read()).topics[0].gaps).toBeGreaterThan(0);
+});

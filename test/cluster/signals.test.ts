@@ -58,6 +58,12 @@ test('a second signal exits at once', async () => {
   expect(await program.ended()).toBe(130);
 });
 
+test('a server that does not close in time is reported, and the exit code is 0', async () => {
+  const { program } = await run("(await start('a')).shutdownOnSignals({ close: { close() {} }, timeoutMs: 1 });");
+  program.signal('SIGTERM');
+  expect([await program.ended(), program.output]).toEqual([0, expect.stringContaining('has not finished')]);
+});
+
 test('the process waits for all its members, also with `unref`, and exits with 1 if one could not close', async () => {
   const { program, left } = await run(`
     const [a, b] = [await start('a', { unref: true }), await start('b', { unref: true })];

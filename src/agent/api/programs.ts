@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { topicArgument } from '../../cluster/input/arguments.ts';
-import type { Cluster, TopicMessage } from '../../index.ts';
+import type { Cluster, TopicGap, TopicMessage } from '../../index.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json, jsonLines } from '../http/answers.ts';
@@ -14,6 +14,7 @@ const BYTES_MAX = 4 * 1024 * 1024;
 /** A line of `GET /v1/hearsay/topic`. */
 export type TopicLine =
   | { readonly kind: 'listening' }
+  | { readonly kind: 'gap'; readonly reason: TopicGap['reason'] }
   | { readonly kind: 'dropped'; readonly count: number }
   | {
       readonly kind: 'message';
@@ -62,7 +63,9 @@ export function programRoutes({ cluster, programs }: AgentContext): readonly Rou
 
 async function* topicLines(cluster: Cluster, topic: string, signal: AbortSignal): AsyncGenerator<TopicLine> {
   if (signal.aborted) return;
-  const unsubscribe = cluster.subscribe(topic, (message) => lines.push(lineOf(message)));
+  const unsubscribe = cluster.subscribe(topic, (message) => lines.push(lineOf(message)), {
+    onGap: ({ reason }) => lines.push({ kind: 'gap', reason }),
+  });
   const bytesOf = (line: TopicLine): number => (line.kind === 'message' ? line.data.length : 0);
   const lines = new EventBuffer<TopicLine>(MESSAGES_MAX, unsubscribe, bytesOf, BYTES_MAX);
   signal.addEventListener('abort', () => lines.close(), { once: true });

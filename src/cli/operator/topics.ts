@@ -44,6 +44,7 @@ async function follow(agent: AgentClient, name: string, { format }: TopicsFlags)
     const line = JSON.parse(text) as TopicLine;
     if (line.kind === 'listening') complain(`following ${JSON.stringify(name)}`);
     else if (format === 'json') printJsonText(text);
+    else if (line.kind === 'gap') warn(`messages may be missing here (${line.reason})`);
     else if (line.kind === 'dropped') warn(`${line.count} messages were dropped, because this reader is too slow`);
     else {
       const data = line.encoding === 'utf8' ? line.data : `(base64) ${line.data}`;

@@ -67,7 +67,8 @@ class ProcessExit {
     this.#running++;
     await shutdown().catch((error: unknown) => {
       process.stderr.write(`hearsay: ${errorMessage(error)}\n`);
-      process.exitCode = 1;
+      // A server with an event stream never closes in time, and that does not make a deploy a failure.
+      if ((error as { code?: unknown } | undefined)?.code !== 'ERR_TIMEOUT') process.exitCode = 1;
     });
     // Node prints a warning, such as that of lost state, only in the next tick.
     if (--this.#running === 0) setImmediate(() => process.exit());
