@@ -88,6 +88,7 @@ export class MapPair implements VersusSubject {
       store,
       packetBytes: PACKET_BYTES,
       doesUnpack: () => true,
+      random: Math.random,
       send: (_, body, isReliable, ticket) => {
         const length = isReliable ? -1 : this.#codec.compress(body, this.#packed.subarray(0, body.length));
         this.#bytes += length < 0 ? body.length : length;

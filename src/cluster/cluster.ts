@@ -39,6 +39,7 @@ import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import type { ClusterMap } from './features/map.ts';
 import type { MapPort } from './features/map-port.ts';
+import type { MapRequest } from './features/map-requests.ts';
 import type { MapWarning } from './features/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
@@ -124,7 +125,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     warn(this.#logger, code, { cluster: this.name, ...fields }, message);
   };
   #maps: ClusterMaps | undefined;
-  readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
+  /** The unreachable zones, for maps that are opened later. */
+  readonly #lostZones = new Set<string>();
+  readonly #leafRequests = new LeafRequestHandler(this);
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
@@ -175,6 +178,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       },
       revised: (member) => this.#maps?.onMemberChange(member),
       zone: (zone, isLost) => {
+        this.#lostZones[isLost ? 'add' : 'delete'](zone);
+        this.#maps?.onZoneChange(zone, isLost);
         this.#shards.onZoneChange(zone, isLost);
         this.#registry?.onZoneChange(zone, isLost);
       },
@@ -479,12 +484,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#allMaps().open(name, options);
   }
 
+  /** @internal Runs the request of a leaf or an operator at a member that holds the map. */
+  async requestMap(request: MapRequest, value: Uint8Array = new Uint8Array(0)): Promise<Uint8Array> {
+    return this.#clock.during(this.#allMaps().request(request, value));
+  }
+
   #allMaps(): ClusterMaps {
     this.#require();
     if (this.#stopping) throw stopped();
     checkMaps(this.#settings);
     this.#mapPort ??= this.#openMaps();
-    this.#maps ??= new ClusterMaps(this.#mapPort.driver, this.#clock, this.#warn);
+    this.#maps ??= new ClusterMaps(this.#mapPort.driver, this.#clock, this.#warn, this.#lostZones);
     return this.#maps;
   }
 

@@ -1,7 +1,13 @@
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
 import { isLiving, type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
-import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
+import {
+  type Holders,
+  type MapProblems,
+  Replicator,
+  type ReplicatorOptions,
+  type StateMessage,
+} from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */
@@ -26,6 +32,8 @@ export interface MapDriverPort extends MemberSource, MapProblems, Pick<Replicato
  * program is never blocked for long.
  */
 export class MapDriver {
+  /** Gets what another member has sent with sendRemote(). Returns false when it is malformed. */
+  onRemote: ((from: string, body: Uint8Array) => boolean) | undefined;
   readonly #port: MapDriverPort;
   readonly #replicator: Replicator;
   readonly #peers: PeerTracker;
@@ -42,6 +50,7 @@ export class MapDriver {
       now: () => this.#now(),
       wallMs: () => port.clock.wallMs(),
       wake: () => this.#wake(),
+      remote: (from, body) => this.onRemote?.(from, body) === true,
       metWriter: (name, openedMs) => this.#peers.noteWriter(name, openedMs),
     });
     this.#peers = new PeerTracker(port, this.#replicator.peers);
@@ -53,15 +62,28 @@ export class MapDriver {
   open(name: string, options?: MapOptions): ReplicatedMap {
     const isNew = !this.#replicator.isOpen(name);
     const map = this.#replicator.open(name, options);
-    if (!isNew) return map;
+    if (isNew) this.#follow();
+    return map;
+  }
+
+  /** Finds the members that have a map, without opening it. */
+  holdersOf(name: string): Holders {
+    this.#follow();
+    return this.#replicator.holdersOf(name);
+  }
+
+  sendRemote(to: string, body: Uint8Array): void {
+    this.#replicator.sendRemote(to, body);
+  }
+
+  /** Announces that this node uses maps, and brings its peers up to date. */
+  #follow(): void {
     if (!this.#isAnnounced) {
       this.#isAnnounced = true;
       this.#peers.noteAll();
       this.#port.announce(() => this.readMembers());
     }
     this.#updatePeers();
-    this.#wake();
-    return map;
   }
 
   /** Receives a map replication message from another member. */
@@ -80,6 +102,11 @@ export class MapDriver {
 
   onMemberChange(member: MemberLike): void {
     if (this.#isAnnounced && this.#peers.note(member)) this.#wake();
+  }
+
+  onZoneChange(zone: string, isLost: boolean): void {
+    this.#peers.noteZone(zone, isLost);
+    this.readMembers();
   }
 
   /** Hands the maps to other members before this node leaves. Gives up when no record was sent for `idleMs`. */
@@ -105,24 +132,24 @@ export class MapDriver {
   #wake(): void {
     if (this.#isAwake || this.#isStopped) return;
     this.#isAwake = true;
-    this.#port.clock.soon(() => {
-      this.#isAwake = false;
-      if (!this.#isStopped) this.#turn();
-    });
+    this.#port.clock.soon(() => this.#turn());
   }
 
+  /** The driver counts as awake until the turn has done its work, so the turn's own output schedules no further one. */
   #turn(): void {
+    if (this.#isStopped) return;
     const nowMs = this.#now();
-    this.#updatePeers();
-    if ((this.#replicator.dueMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#replicator.tick(nowMs);
-    // Start with true: if work() throws because of a program's listener, `finally` still schedules the next turn.
-    let hasMore = true;
     try {
-      hasMore = this.#replicator.work(nowMs);
+      this.#updatePeers();
+      if ((this.#replicator.dueMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#replicator.tick(nowMs);
+      this.#replicator.work(nowMs);
     } finally {
+      // This also runs when a listener of the program has thrown. The records just applied may have revealed a peer.
+      this.#updatePeers();
+      this.#isAwake = false;
       this.#flush();
       this.#port.flush?.();
-      if (hasMore) this.#wake();
+      if (this.#replicator.hasWork) this.#wake();
       this.#arm(nowMs);
     }
   }

@@ -96,7 +96,7 @@ interface MapNode {
   now(): number;
   wake(): void;
   /** Called when the map has been closed. */
-  forget(): void;
+  closed(): void;
   /** Called when the value that a conflict handler has returned could not be written. */
   mergeRefused(key: string, error: HearsayError): void;
 }
@@ -291,7 +291,8 @@ export class ReplicatedMap {
   /** Starts an anti-entropy exchange with a member now. `report` is called with the result. */
   exchange(member: string, report?: (report: ExchangeReport) => void): void {
     this.#assertOpen();
-    this.#replica.exchange(this.#node.now(), member, report);
+    this.#replica.exchange(this.#node.now(), member, report && ((outcome) => report(outcome)));
+    this.#node.wake();
   }
 
   /**
@@ -302,6 +303,11 @@ export class ReplicatedMap {
     this.#assertOpen();
     this.#replica.synced(done);
     this.#node.wake();
+  }
+
+  /** @internal True when the replica is past its start, so that a read need not wait for synced(). */
+  get isEstablished(): boolean {
+    return this.#replica.isEstablished(this.#node.now());
   }
 
   /** Known members that share the map, without this node. */
@@ -382,7 +388,6 @@ export class ReplicatedMap {
   hold(): () => void {
     this.#replica.hold();
     return () => {
-      if (this.#isClosed) return;
       this.#replica.release(this.#node.now());
       this.#node.wake();
     };
@@ -401,22 +406,23 @@ export class ReplicatedMap {
     return this.#isClosed;
   }
 
-  /** Stops replication. The content can still be read. */
+  /** Stops replication, once the members that keep the map have its last writes. The content can still be read. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#replica.close(this.#node.now());
-    this.#node.forget();
+    this.#node.closed();
   }
 
   /** True when the map's changes have a listener. Only the replicator uses it. */
   get isWatched(): boolean {
+    if (this.#isClosed) return false;
     for (const isListening of this.#changeHandlers.values()) if (isListening()) return true;
     return false;
   }
 
   /** Passes a conflict to the conflict handler. Only the replicator calls it. */
   conflicted({ key, winner, loser, isOurs }: StoreConflict): void {
+    if (this.#isClosed) return;
     const text = textOf(key);
     const side = ({ payload, node }: StoreConflict['winner']) => ({ value: payload, node });
     this.changes.defer(() => {

@@ -1,16 +1,28 @@
 import type { MapRecords } from '../kernels/contract.ts';
 import { bytesOf, concatBytes } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { Fifo } from '../util/fifo.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
+import { CHECKSUMS_MAX } from '../wire/digests.ts';
 import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
+import { DueQueue } from './due-queue.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
 import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import { DIRECTORY, DIRECTORY_LIMITS, DIRECTORY_OPTIONS, MapDirectory } from './replication/map-directory.ts';
-import type { Peer } from './replication/peers.ts';
+import type { HandoverOutcome } from './replication/handover.ts';
+import {
+  DIRECTORY,
+  DIRECTORY_LIMITS,
+  DIRECTORY_OPTIONS,
+  MAPS_MAX,
+  MapDirectory,
+  RESERVED_MAPS,
+  SERVICES_MAP,
+} from './replication/map-directory.ts';
+import { isReachable, type Peer } from './replication/peers.ts';
 import { type PeerChange, Replica } from './replication/replica.ts';
 import type { Announced } from './replication/replica-peers.ts';
 import { checkLimits, type MapLimits } from './store/limits.ts';
@@ -19,6 +31,10 @@ import { generationOf, nodeOf } from './store/record.ts';
 
 /** Maximum size in bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
+/** Maximum number of maps that one call of tick() or work() serves, so that a burst cannot block the program. */
+const MAPS_PER_TURN = 32;
+/** The maps that most members have. Their routine exchanges are left to the ring (ReplicaOptions.reliesOnRing). */
+const BUILT_IN_MAPS: readonly string[] = [DIRECTORY, SERVICES_MAP, 'hearsay.shards'];
 
 /** A message to the replicator of another member. If `id` is not 0, the driver must report the result to sent(). */
 export interface StateMessage {
@@ -46,6 +62,8 @@ export interface MapProblems {
   readonly valueRefused?: (map: string, what: string) => void;
   /** Called when this node leaves, and no other member has taken the shared values of a map. */
   readonly notHandedOver?: (map: string, values: number) => void;
+  /** Called when a closed map is dropped, although the members that keep it may lack its last writes. */
+  readonly notFlushed?: (map: string) => void;
 }
 
 export interface ReplicatorOptions extends MapProblems {
@@ -71,8 +89,21 @@ export interface ReplicatorOptions extends MapProblems {
    * Called when we see a record whose writer is not yet known as a peer. `openedMs` is when that node opened the map.
    */
   readonly metWriter?: (node: string, openedMs: number) => void;
+  /** Called with the body of each NOTE.remote. Returns false when it is malformed. */
+  readonly remote?: (from: string, body: Uint8Array) => boolean;
 }
 
+/** What a node knows about the members that have a map. */
+export interface Holders {
+  /** The members that have announced it: those of our zone first, and then by how long they have had it. */
+  readonly announced: readonly string[];
+  /** The members of older releases, which may have any map. */
+  readonly older: readonly Peer[];
+  /** False while the announcements are still being fetched. */
+  readonly isFetched: boolean;
+}
+
+/** A map that is open, or that is closed and still being handed over. */
 interface OpenMap {
   readonly map: ReplicatedMap;
   readonly replica: Replica;
@@ -80,6 +111,8 @@ interface OpenMap {
   readonly prefix: Uint8Array;
   /** The map's checksum as last reported to the gossip engine, which sends it with its heartbeats. */
   checksum?: number;
+  /** Set while the node waits for this map's handover in order to leave. */
+  handedOver?: (() => void) | undefined;
 }
 
 /**
@@ -89,13 +122,23 @@ interface OpenMap {
 export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #maps = new Map<string, OpenMap>();
-  readonly #outgoing: StateMessage[] = [];
+  /** The same maps, by the id of their checksums. Two names may have the same id. */
+  readonly #byId = new Map<number, readonly OpenMap[]>();
+  /** The maps to which something has happened since their last work(). No turn looks at any other map. */
+  readonly #active = new Set<OpenMap>();
+  /** When each map needs its next tick. The times of the maps in #unscheduled are outdated. */
+  readonly #due = new DueQueue<OpenMap>();
+  readonly #unscheduled = new Set<OpenMap>();
+  readonly #outgoing = new Fifo<StateMessage>();
   /** Outgoing messages that await a call of sent(), by message id. Each entry names the replica to notify. */
-  readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
+  readonly #tickets = new Map<number, { readonly open: OpenMap; readonly ticket: number }>();
   readonly #clock: ClusterClock;
   /** The internal map that records which member has which maps. It is opened together with the first map. */
   #directory: MapDirectory | undefined;
+  /** True while something waits for the directory. The registry's map does not. */
+  #needsDirectory = false;
   #lastId = 0;
+  #isClosed = false;
   /** True once any peer exchanges map checksums with us in ring heartbeats (`Peer.isRepaired`). */
   #hasRing = false;
   readonly #peers = new Map<string, Peer>();
@@ -109,17 +152,16 @@ export class Replicator {
         ...options,
         ask: (to, body) => this.#note(to, NOTE.clockRequest, body),
         doubted: () => {
-          for (const { replica } of this.#maps.values()) replica.store.restamper.doubt();
+          for (const { replica } of this.#touchAll()) replica.store.restamper.doubt();
         },
         stepped: (byMs, isVoted) => {
-          for (const { replica } of this.#maps.values()) {
+          for (const { replica } of this.#touchAll()) {
             replica.store.restamper.step(byMs, isVoted);
             replica.timeStepped(options.now());
           }
-          options.wake();
         },
         settled: (isConfirmed, errorMs) => {
-          for (const { replica } of this.#maps.values()) replica.store.restamper.settle(isConfirmed);
+          for (const { replica } of this.#touchAll()) replica.store.restamper.settle(isConfirmed);
           if (errorMs !== 0) options.clockOutvoted?.(errorMs);
         },
       },
@@ -128,15 +170,15 @@ export class Replicator {
   }
 
   isOpen(name: string): boolean {
-    return this.#maps.has(name);
+    return this.#maps.get(name)?.map.isClosed === false;
   }
 
-  /** Opens a map. If it is already open, returns it and ignores `options`. Throws ERR_ARGUMENT_INVALID. */
+  /** Opens a map, or returns the open one and ignores `options`. Throws ERR_ARGUMENT_INVALID and ERR_MAP_LIMIT. */
   open(name: string, options: MapOptions = {}): ReplicatedMap {
-    if (name === DIRECTORY)
+    if (RESERVED_MAPS.includes(name))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
     const known = this.#maps.get(name);
-    if (known) return known.map;
+    if (known && !known.map.isClosed) return known.map;
     const nameBytes = bytesOf(name);
     if (nameBytes.length < 1 || nameBytes.length > MAP_NAME_BYTES_MAX) {
       throw new HearsayError(
@@ -145,38 +187,55 @@ export class Replicator {
       );
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
-    const seed = (this.#options.seed ^ hash(name)) >>> 0;
-    // Open the internal directory map with the same PRNG seed as this map. Both maps then send their first records at
-    // the same moment, in one packet.
-    this.#directory ??= this.#openDirectory(seed);
-    const directory = this.#directory;
-    const id = mapIdAt(prefixOf(name), 0);
-    directory.announce(id, true);
-    const announced: Announced = (peer) => (peer.announces ? directory.openedMs(peer.name, id) : undefined);
-    return this.#open(name, resolved, limits, seed, announced, () => directory.announce(id, false));
+    if (!known && this.#maps.size > MAPS_MAX)
+      throw new HearsayError('ERR_MAP_LIMIT', `map: expected at most ${MAPS_MAX} open maps; close() some`);
+    const directory = this.#openDirectory(name);
+    if (name !== SERVICES_MAP) this.#fetchDirectory();
+    if (known) this.#drop(known);
+    directory.opened(name, resolved.isLocal);
+    const { map, replica } = this.#open(name, resolved, limits, name, (peer) => directory.openedMs(peer, name));
+    if (known) replica.inherit(known.replica);
+    return map;
   }
 
-  #openDirectory(seed: number): MapDirectory {
-    const announced: Announced = (peer) => (peer.announces ? 0 : Number.POSITIVE_INFINITY);
-    const map = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, seed, announced, () => {});
-    map.onChange(({ owner = '' }) => {
-      const peer = this.#peers.get(owner);
-      if (!peer) return;
-      for (const open of this.#maps.values())
-        if (open.map !== map) open.replica.notePeers(this.#options.now(), [[peer, peer]]);
+  /** Starts to follow which members have which maps. `first` is the map that is about to be opened, if any. */
+  #openDirectory(first?: string): MapDirectory {
+    if (this.#directory) return this.#directory;
+    const announced: Announced = (peer) => (peer.announces ? (peer.startedMs ?? 0) : Number.POSITIVE_INFINITY);
+    // With the same PRNG seed, the directory and the first map send their first records together, in one packet.
+    const { map } = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, first ?? DIRECTORY, announced);
+    map.onChange(({ owner = '', key }) => {
+      const [peer, open] = [this.#peers.get(owner), this.#maps.get(key)];
+      if (peer && open) this.#touch(open).replica.notePeers(this.#options.now(), [[peer, peer]]);
     });
-    return new MapDirectory(map.store);
+    this.#directory = new MapDirectory(map.store, first);
+    return this.#directory;
   }
 
-  #open(
-    name: string,
-    options: ResolvedMapOptions,
-    limits: MapLimits,
-    seed: number,
-    announced: Announced,
-    closed: () => void,
-  ): ReplicatedMap {
-    const { node, now, wallMs, wake, clockRefused, valueRefused } = this.#options;
+  /** Finds the members that have a map, without opening it. */
+  holdersOf(name: string): Holders {
+    const directory = this.#openDirectory();
+    this.#fetchDirectory();
+    const peers = [...this.#peers.values()].filter(isReachable);
+    const older = peers.filter(({ announces }) => !announces);
+    const announced = peers
+      .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: directory.openedMs(peer, name) ?? Number.NaN }))
+      .filter(({ ms }) => Number.isFinite(ms))
+      .sort((a, b) => a.far - b.far || a.ms - b.ms || (a.peer.name < b.peer.name ? -1 : 1))
+      .map(({ peer }) => peer.name);
+    return { announced, older, isFetched: directory.isFetched || older.length === peers.length };
+  }
+
+  /** Sends a NOTE.remote. */
+  sendRemote(to: string, body: Uint8Array): void {
+    this.#note(to, NOTE.remote, body, true);
+  }
+
+  #open(name: string, options: ResolvedMapOptions, limits: MapLimits, seed: string, announced: Announced): OpenMap {
+    const { node, now, wallMs, clockRefused, valueRefused } = this.#options;
+    const wake = (): void => void this.#touch(open);
+    const reliesOnRing = BUILT_IN_MAPS.includes(name);
+    const slowdownMax = (): number => (reliesOnRing ? 1 : Math.ceil(this.#maps.size / CHECKSUMS_MAX));
     const nowMs = now();
     const store = new MapStore({
       node,
@@ -212,11 +271,11 @@ export class Replicator {
     const replica: Replica = new Replica(
       nowMs,
       store,
-      { clock: this.#clock, peers: this.#peers, announced },
-      options,
-      new Prng(seed),
+      { clock: this.#clock, peers: this.#peers, announced, slowdownMax },
+      { ...options, reliesOnRing },
+      new Prng((this.#options.seed ^ hash(seed)) >>> 0),
       (peers, kind, body, isReliable, ticket, isDense) => {
-        const id = ticket === 0 ? 0 : this.#idOf(replica, ticket);
+        const id = ticket === 0 ? 0 : this.#idOf(open, ticket);
         const bytes = messageOf(prefix, kind, body);
         for (const to of peers) this.#push({ to, bytes, isReliable, isDense, id });
       },
@@ -224,21 +283,61 @@ export class Replicator {
     const map: ReplicatedMap = new ReplicatedMap(name, store, replica, {
       now,
       wake,
-      forget: () => {
-        this.#maps.delete(name);
-        if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
-        closed();
-      },
+      closed: () => this.#onClosed(open),
       mergeRefused: (key, { message }) =>
         valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });
-    this.#maps.set(name, { map, replica, prefix });
+    const open: OpenMap = { map, replica, prefix };
+    const id = mapIdAt(prefix, 0);
+    this.#maps.set(name, open);
+    this.#byId.set(id, [...(this.#byId.get(id) ?? []), open]);
     replica.notePeers(
       nowMs,
       Array.from(this.#peers.values(), (peer) => [peer, undefined]),
     );
-    wake();
-    return map;
+    return this.#touch(open);
+  }
+
+  #onClosed(open: OpenMap): void {
+    // The node has stopped, or is leaving and so hands the map over already.
+    if (this.#isClosed || open.handedOver) return;
+    const { map, replica } = this.#touch(open);
+    replica.handOverClosed(this.#options.now(), (outcome) => {
+      this.#drop(open);
+      if (outcome === 'failed' && replica.store.stats.written > 0) this.#options.notFlushed?.(map.name);
+    });
+  }
+
+  #drop(open: OpenMap): void {
+    const { map, prefix, replica } = open;
+    const id = mapIdAt(prefix, 0);
+    const others = this.#byId.get(id)?.filter((other) => other !== open) ?? [];
+    if (others.length > 0) this.#byId.set(id, others);
+    else this.#byId.delete(id);
+    this.#maps.delete(map.name);
+    for (const maps of [this.#active, this.#unscheduled, this.#due]) maps.delete(open);
+    replica.close(this.#options.now());
+    open.handedOver?.();
+    if (this.#isClosed) return;
+    if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
+    this.#directory?.closed(map.name);
+  }
+
+  #holds(open: OpenMap): boolean {
+    return this.#maps.get(open.map.name) === open;
+  }
+
+  /** Notes that a map may have work, or another time for its next tick. */
+  #touch(open: OpenMap): OpenMap {
+    if (!this.#holds(open)) return open;
+    this.#active.add(open);
+    this.#unscheduled.add(open);
+    this.#options.wake();
+    return open;
+  }
+
+  #touchAll(): OpenMap[] {
+    return Array.from(this.#maps.values(), (open) => this.#touch(open));
   }
 
   /** The peers, by name: other live members that use maps, and members that have failed or left. */
@@ -256,9 +355,9 @@ export class Replicator {
       changes.push([peer, this.#peers.get(name)]);
       if (peer.isAbsent) this.#peers.delete(name);
       else this.#peers.set(name, peer);
-      this.#clock.notePeer(name, peer.isLive);
+      this.#clock.notePeer(name, isReachable(peer));
     }
-    for (const { replica } of this.#maps.values()) replica.notePeers(nowMs, changes);
+    for (const { replica } of this.#touchAll()) replica.notePeers(nowMs, changes);
   }
 
   /** Handles a message from a member. */
@@ -272,14 +371,20 @@ export class Replicator {
     else if (message[1] === NOTE.clockRequest) {
       const answer = this.#clock.answer(nowMs, body);
       if (answer) this.#note(from, NOTE.clockAnswer, answer);
-    } else if (message[1] === NOTE.noLayer) {
-      for (const { replica } of this.#maps.values()) replica.receive(nowMs, from, UNKNOWN_MAP);
-      this.#options.cannotShare?.(from);
-    } else this.stats.refused++;
+    } else if (message[1] === NOTE.noLayer) this.#noteNoLayer(nowMs, from);
+    else if (message[1] !== NOTE.remote || this.#options.remote?.(from, body) !== true) this.stats.refused++;
+  }
+
+  #noteNoLayer(nowMs: number, name: string): void {
+    const peer = this.#peers.get(name);
+    // The engine also knows no layers of a member that has just ended or restarted, whatever its release.
+    if (!peer?.isLive || peer.announces) return;
+    for (const { replica } of this.#touchAll()) replica.receive(nowMs, name, UNKNOWN_MAP);
+    this.#options.cannotShare?.(name);
   }
 
   #repair(nowMs: number, peer: string, id: number | undefined): void {
-    for (const { prefix, replica } of this.#maps.values()) if (mapIdAt(prefix, 0) === id) replica.repair(nowMs, peer);
+    for (const open of this.#byId.get(id ?? Number.NaN) ?? []) this.#touch(open).replica.repair(nowMs, peer);
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
@@ -295,7 +400,7 @@ export class Replicator {
     const body = message.subarray(1 + length);
     const open = this.#maps.get(recurringText(message, 1, 1 + length));
     if (open) {
-      open.replica.receive(nowMs, from, body);
+      this.#touch(open).replica.receive(nowMs, from, body);
       open.map.changes.deliver();
       return;
     }
@@ -310,33 +415,76 @@ export class Replicator {
   sent(nowMs: number, id: number, isWritten: boolean): void {
     const entry = this.#tickets.get(id);
     this.#tickets.delete(id);
-    entry?.replica.sent(nowMs, entry.ticket, isWritten);
+    if (entry) this.#touch(entry.open).replica.sent(nowMs, entry.ticket, isWritten);
   }
 
   /** When to call tick(); undefined without maps. */
   get dueMs(): number | undefined {
-    let dueMs: number | undefined;
-    for (const { replica } of this.#maps.values()) dueMs = Math.min(dueMs ?? this.#clock.dueMs, replica.dueMs);
-    return dueMs;
+    this.#schedule();
+    return this.#maps.size > 0 ? Math.min(this.#clock.dueMs, this.#due.dueMs) : undefined;
+  }
+
+  #schedule(): void {
+    for (const open of this.#unscheduled) this.#due.set(open, open.replica.dueMs);
+    this.#unscheduled.clear();
   }
 
   tick(nowMs: number): void {
     this.#clock.tick(nowMs);
-    for (const { replica } of this.#maps.values()) replica.tick(nowMs);
+    this.#schedule();
+    for (let left = MAPS_PER_TURN; left > 0; left--) {
+      const open = this.#due.take(nowMs);
+      if (!open) break;
+      this.#touch(open).replica.tick(nowMs);
+    }
+  }
+
+  /** True when work() has something to do. */
+  get hasWork(): boolean {
+    return this.#active.size > 0;
   }
 
   /** Does a few ms of pending work, and delivers the resulting change events. Returns true if more work remains. */
   work(nowMs: number): boolean {
-    let hasMore = false;
-    for (const open of this.#maps.values()) {
-      const { map, prefix, replica } = open;
-      hasMore = replica.work(nowMs) || hasMore;
-      map.changes.deliver();
-      if (map.isClosed || !this.#hasRing || replica.checksum === open.checksum) continue;
+    let left = Math.min(MAPS_PER_TURN, this.#active.size);
+    for (const open of this.#active) {
+      if (left-- === 0) break;
+      this.#workOn(nowMs, open);
+    }
+    if (this.#needsDirectory) this.#fetchDirectory();
+    return this.hasWork;
+  }
+
+  /** Stops presuming that every member has every map, as soon as the directory has caught up. */
+  #fetchDirectory(): void {
+    const [directory, open, nowMs] = [this.#directory, this.#maps.get(DIRECTORY), this.#options.now()];
+    if (!directory || !open || directory.isFetched) return;
+    directory.isFetched = open.replica.catchUp(nowMs);
+    this.#needsDirectory = !directory.isFetched;
+    this.#unscheduled.add(open);
+    if (!directory.isFetched) return;
+    // The copy marks the change as no new announcement, which would override what the peer's messages have shown.
+    const changes = Array.from(this.#peers.values(), (peer): PeerChange => [peer, { ...peer }]);
+    for (const { replica } of this.#touchAll()) replica.notePeers(nowMs, changes);
+  }
+
+  #workOn(nowMs: number, open: OpenMap): void {
+    const { map, prefix, replica } = open;
+    this.#unscheduled.add(open);
+    const hasMore = replica.work(nowMs);
+    this.#active.delete(open);
+    if (hasMore) this.#touch(open);
+    if (this.#hasRing && this.#holds(open) && replica.checksum !== open.checksum) {
       open.checksum = replica.checksum;
       this.#note('', NOTE.checksum, concatBytes([prefix, wordBytes(open.checksum)]));
     }
-    return hasMore;
+    try {
+      map.changes.deliver();
+    } catch (error) {
+      // A listener has thrown, and further events may wait.
+      this.#touch(open);
+      throw error;
+    }
   }
 
   /** The next message to send. */
@@ -350,11 +498,18 @@ export class Replicator {
     const step = (): void => {
       if (--left === 0) done();
     };
-    for (const [name, { replica }] of this.#maps) {
-      const finish = (isTaken: boolean): void => {
-        const { sharedValues } = replica.store.capacity;
-        if (!isTaken && sharedValues > 0 && hasCompany()) this.#options.notHandedOver?.(name, sharedValues);
+    for (const open of this.#touchAll()) {
+      const { map, replica } = open;
+      open.handedOver = () => {
+        open.handedOver = undefined;
         step();
+      };
+      const finish = (outcome: HandoverOutcome): void => {
+        const { sharedValues } = replica.store.capacity;
+        // A program that closes the last replica of a map means to end it.
+        const isLost = outcome === 'failed' || (outcome === 'last' && !map.isClosed);
+        if (isLost && sharedValues > 0 && hasCompany()) this.#options.notHandedOver?.(map.name, sharedValues);
+        open.handedOver?.();
       };
       replica.handOver(nowMs, { idleMs, hasCompany, done: finish });
     }
@@ -363,7 +518,11 @@ export class Replicator {
 
   /** Ends everything that is running. Maps can still be read. */
   close(): void {
-    for (const { map } of this.#maps.values()) map.close();
+    this.#isClosed = true;
+    for (const open of this.#maps.values()) {
+      open.map.close();
+      this.#drop(open);
+    }
   }
 
   #noteWriter(writer: string): void {
@@ -371,13 +530,13 @@ export class Replicator {
     if (!this.#peers.has(node)) this.#options.metWriter?.(node, generationOf(writer));
   }
 
-  #idOf(replica: Replica, ticket: number): number {
-    this.#tickets.set(++this.#lastId, { replica, ticket });
+  #idOf(open: OpenMap, ticket: number): number {
+    this.#tickets.set(++this.#lastId, { open, ticket });
     return this.#lastId;
   }
 
-  #note(to: string, kind: number, body: Uint8Array): void {
-    this.#push({ to, bytes: concatBytes([Uint8Array.of(0, kind), body]), isReliable: false, isDense: false, id: 0 });
+  #note(to: string, kind: number, body: Uint8Array, isReliable = false): void {
+    this.#push({ to, bytes: concatBytes([Uint8Array.of(0, kind), body]), isReliable, isDense: false, id: 0 });
   }
 
   #push(message: StateMessage): void {

@@ -104,8 +104,11 @@ export const REPAIR_BIT = 0x2000;
  * kind.
  */
 export const MESSAGING_BIT = 0x1000;
-/** A capability bit in a member's layers field. The member announces which maps it has open (protocol §25). */
-export const MAPS_BIT = 0x0800;
+/**
+ * A capability bit in a member's layers field. The member announces which maps it has open, and answers requests about
+ * them (protocol §25). Release 0.4.0 sets 0x0800 instead, for an earlier directory, so that bit must not be reused.
+ */
+export const MAPS_BIT = 0x0200;
 /** The id of the layer by which a member announces that it accepts links. */
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */

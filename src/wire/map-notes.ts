@@ -32,6 +32,8 @@ export const NOTE = {
    * is the map's id, u32 LE.
    */
   differs: 6,
+  /** A request to a member that holds a map, or its answer (cluster/features/map-holders.ts). Needs MAPS_BIT. */
+  remote: 7,
 } as const;
 
 /** The id of a map's checksum in heartbeats. The map's name, with its length prefix, is at `at`. */

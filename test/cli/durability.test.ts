@@ -169,7 +169,11 @@ describe('files that the agent cannot load', () => {
 
   // Guarantee release-5
   it('of a newer version are named as such, and are never overwritten', async () => {
-    const files = { 'services.json': '{"format": 2}', 'kv.snapshot': 'hearsay map 2\n' };
+    const files = {
+      'services.json': '{"format": 2}',
+      'reports.json': '{"format": 2}',
+      'kv.snapshot': 'hearsay map 2\n',
+    };
     const { health, output } = await runWith(files);
     for (const [name, text] of Object.entries(files)) {
       expect(health).toContain(`${name} is not saved: it is from a newer version of hearsay`);

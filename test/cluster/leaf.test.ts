@@ -96,10 +96,11 @@ describe('a leaf on sockets', () => {
         .get('colour')
         .catch(() => undefined);
     // The leaf attaches to the other member, too, and asks one of the two.
-    while (b.mapNames().length < 2) {
+    while (b.mapNames().length === 0) {
       expect(textOf((await phone.map('settings').get('colour')) as Uint8Array)).toBe('red');
       expect(await phone.registry().names()).toEqual(['web']);
     }
+    expect(b.mapNames()).toEqual(['hearsay.services']);
     // The program of the core member can still choose the options.
     expect(b.map('settings', { antiEntropyIntervalMs: 5000 }).name).toBe('settings');
   });

@@ -31,10 +31,12 @@ export async function keepReports(
 async function read(file: SavedFile): Promise<ReadonlyMap<string, unknown>> {
   try {
     const { format, reports } = JSON.parse(await readFile(file.path, 'utf8'));
-    if (format !== REPORTS_FORMAT) throw new Error(`it has format ${format}, and not ${REPORTS_FORMAT}`);
-    return new Map(reports);
+    if (format === REPORTS_FORMAT) return new Map(reports);
+    const err = new Error(`it has format ${format}, and this version of hearsay reads ${REPORTS_FORMAT}`);
+    if (format > REPORTS_FORMAT) file.protect('it is from a newer version of hearsay', err);
+    else throw err;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') await file.setAside(error);
-    return new Map();
   }
+  return new Map();
 }

@@ -2,35 +2,30 @@ import { callLayer } from '../../layers/call.ts';
 import type { LeafAnswer } from '../../layers/leaves/index.ts';
 import { OUTCOME } from '../../layers/leaves/message.ts';
 import type { Registry } from '../../registry/registry.ts';
+import { SERVICES_MAP } from '../../state/replication/map-directory.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { encodeMixed, type LeafRequest, parseMixed } from '../leaf/request.ts';
 import { LeafServices } from './leaf-services.ts';
 import type { ClusterMap } from './map.ts';
+import { isMapRequest, type MapRequest } from './map-requests.ts';
 import type { ClusterNode } from './node.ts';
-import { SERVICES_MAP } from './registry-port.ts';
 import type { Answers } from './requests.ts';
-
-/** The size limit of the map entries in one answer to a leaf. Each character of a key counts as one byte. */
-export const ENTRIES_BYTES_MAX = 1024 * 1024;
 
 interface RequestTarget extends ClusterNode {
   registry(): Registry;
+  map(name: string): ClusterMap;
+  requestMap(request: MapRequest, value: Uint8Array): Promise<Uint8Array>;
   ask(members: readonly string[], data: Uint8Array, options: { readonly timeoutMs: number }): Promise<Answers>;
 }
-
-/** Returns the named map if leaves may use it. */
-type Lend = (name: string) => Promise<ClusterMap | undefined>;
 
 /** Handles requests from the leaves attached to this member: for maps, for services, or to other members. */
 export class LeafRequestHandler {
   readonly #cluster: RequestTarget;
-  readonly #lend: Lend;
   readonly #services: LeafServices;
 
-  constructor(cluster: RequestTarget, lend: Lend) {
+  constructor(cluster: RequestTarget) {
     this.#cluster = cluster;
-    this.#lend = lend;
     this.#services = new LeafServices((session) => callLayer(cluster, 'leaves', 'gone', session));
   }
 
@@ -51,19 +46,12 @@ export class LeafRequestHandler {
     const { head, bytes } = parseMixed(data);
     const request = head as LeafRequest;
     switch (request.do) {
-      case 'get': {
-        const value = (await this.#map(request.map)).get(request.key);
-        return encodeMixed(value !== undefined, ...(value ? [value] : []));
-      }
-      case 'set': {
-        const { map, key, ttlMs } = request;
-        (await this.#map(map)).set(key, bytes, ttlMs === undefined ? {} : { ttlMs });
-        return encodeMixed(true);
-      }
+      case 'get':
+      case 'set':
       case 'delete':
-        return encodeMixed((await this.#map(request.map)).delete(request.key));
       case 'entries':
-        return entriesOf(await this.#map(request.map), request.prefix);
+        if (!isMapRequest(head)) throw new HearsayError('ERR_ARGUMENT_INVALID', 'map: expected texts as name and key');
+        return this.#cluster.requestMap(request, bytes);
       case 'services':
         return encodeMixed((await this.#registry()).names);
       case 'instances': {
@@ -89,32 +77,9 @@ export class LeafRequestHandler {
     }
   }
 
-  async #map(name: string): Promise<ClusterMap> {
-    const map = await this.#lend(name);
-    if (map) return map;
-    const text = `map: no member that ${JSON.stringify(this.#cluster.name)} knows has a map ${JSON.stringify(name)}; open it on a member with cluster.map()`;
-    throw new HearsayError('ERR_MAP_UNAVAILABLE', text);
-  }
-
   async #registry(): Promise<Registry> {
     const opened = this.#cluster.registry();
-    await this.#lend(SERVICES_MAP);
+    await this.#cluster.map(SERVICES_MAP).synced();
     return opened;
   }
-}
-
-function entriesOf(map: ClusterMap, prefix: string): Uint8Array {
-  const lengths: [key: string, length: number][] = [];
-  const values: Uint8Array[] = [];
-  let left = ENTRIES_BYTES_MAX;
-  for (const [key, value] of map.entries({ prefix })) {
-    left -= key.length + value.length;
-    if (left < 0) {
-      const text = `entries: expected at most ${ENTRIES_BYTES_MAX} bytes, and there are more; ask for a longer prefix`;
-      throw new HearsayError('ERR_MESSAGE_TOO_LARGE', text);
-    }
-    lengths.push([key, value.length]);
-    values.push(value);
-  }
-  return encodeMixed(lengths, ...values);
 }

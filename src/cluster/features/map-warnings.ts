@@ -42,6 +42,12 @@ export function mapWarnings(node: string, clock: Clock, warn: MapWarning): MapPr
         { map, values },
         `${JSON.stringify(node)} leaves, and no other member has confirmed that it has the ${values} values of map ${JSON.stringify(map)}; open the map on a successor first, or keep a snapshot`,
       ),
+    notFlushed: (map) =>
+      warnAtTimes(
+        'HEARSAY_MAP_LOST',
+        { map },
+        `${JSON.stringify(node)} has closed map ${JSON.stringify(map)}, and none of the members that keep it has confirmed its last writes; open the map again and repeat them`,
+      ),
     cannotShare: (member) =>
       warnAtTimes(
         'HEARSAY_OLD_MEMBER',

@@ -320,6 +320,11 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#clock.during(compared);
   }
 
+  /** @internal See ReplicatedMap.isEstablished. */
+  get isEstablished(): boolean {
+    return this.#map.isEstablished;
+  }
+
   /** Known members that share the map, without this node. */
   get peers(): readonly string[] {
     return this.#map.peers;
@@ -406,8 +411,12 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     }
   }
 
-  /** Stops replication. The content can still be read. */
+  /**
+   * Ends this node's use of the map. Its last writes still go to the members that keep the map, in the background. The
+   * content can still be read.
+   */
   close(): void {
+    if (this.#map.isClosed) return;
     this.#map.close();
     this.end();
     this.#forget();

@@ -5,11 +5,12 @@ import type { MapUsage } from '../../state/replicated-map.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
+import { BorrowedMaps } from './borrowed-maps.ts';
 import { ClusterMap } from './map.ts';
+import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
+import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
 import type { MapWarning } from './map-warnings.ts';
 
-/** Maximum number of maps that one member opens on behalf of leaves. */
-export const LENT_MAX = 16;
 /** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;
 
@@ -20,20 +21,28 @@ export class ClusterMaps {
   readonly #driver: MapDriver;
   readonly #clock: Clock;
   readonly #warn: MapWarning;
-  readonly #maps = new Map<string, ClusterMap>();
-  /** Names of the maps that only leaves use. */
-  readonly #lent = new Set<string>();
+  readonly #maps = new Map<string, HeldMap>();
+  readonly #holders: MapHolders;
+  readonly #borrowed: BorrowedMaps;
+  /** All requests for a map share one synced(), so that those which time out leave no waiter in the replica. */
+  readonly #firstSyncs = new WeakMap<ClusterMap, Promise<number>>();
+  #isLeaving = false;
 
-  constructor(driver: MapDriver, clock: Clock, warn: MapWarning) {
+  constructor(driver: MapDriver, clock: Clock, warn: MapWarning, lostZones: Iterable<string>) {
     this.#driver = driver;
     this.#clock = clock;
     this.#warn = warn;
+    this.#holders = new MapHolders(driver, clock, (request, value) => this.#serve(request, value));
+    this.#borrowed = new BorrowedMaps(
+      clock,
+      (name, options) => new ClusterMap(driver.open(name, options), clock, warn, () => {}),
+      (map) => this.#synced(map),
+    );
+    for (const zone of lostZones) driver.onZoneChange(zone, true);
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
-    // If the map was opened only on behalf of leaves, close it, so that it is reopened below with the program's
-    // options.
-    if (this.#lent.delete(name) && options !== undefined) this.#maps.get(name)?.close();
+    this.#borrowed.end(name);
     const known = this.#maps.get(name);
     if (known) {
       if (options !== undefined) {
@@ -42,37 +51,56 @@ export class ClusterMaps {
           `map: ${JSON.stringify(name)} is open already; give options only the first time, or close() it before`,
         );
       }
-      return known;
+      return known.map;
     }
     const map = new ClusterMap(this.#driver.open(name, options), this.#clock, this.#warn, () =>
       this.#maps.delete(name),
     );
-    this.#maps.set(name, map);
+    this.#maps.set(name, { map, options: { ...options } });
     return map;
   }
 
   /**
-   * Returns the map that a leaf asks for, once it is synchronized with other members. If necessary, the map is opened
-   * for the leaf.
-   *
-   * A leaf must not fill our memory with maps. So the result is undefined when neither our program nor another member
-   * uses this map, or when it would exceed the limit of LENT_MAX maps opened for leaves.
+   * Runs the request of a leaf or an operator: here if our program has the map open, and otherwise at a member that
+   * has. Rejects with ERR_MAP_UNAVAILABLE when there is none.
    */
-  async lend(name: string): Promise<ClusterMap | undefined> {
-    if (!this.#maps.has(name)) {
-      if (this.#lent.size >= LENT_MAX) return undefined;
-      this.open(name, undefined);
-      this.#lent.add(name);
-    }
-    const map = this.#maps.get(name) as ClusterMap;
-    await map.synced();
-    // The map was closed or replaced during the wait, for example by a concurrent lend() that found that no other
-    // member shares it.
-    if (this.#maps.get(name) !== map) return undefined;
-    if (!this.#lent.has(name) || map.peers.length > 0) return map;
-    this.#lent.delete(name);
-    map.close();
-    return undefined;
+  async request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
+    const answer =
+      (await this.#serve(request, value)) ??
+      (this.#borrowed.has(request.map) ? undefined : await this.#holders.ask(request, value)) ??
+      (await this.#serveOlder(request, value)) ??
+      // Our program may have opened the map in the meantime.
+      (await this.#serve(request, value));
+    if (answer) return answer;
+    const text = `map: no member has a map ${JSON.stringify(request.map)}; open it on a member with cluster.map()`;
+    throw new HearsayError('ERR_MAP_UNAVAILABLE', text);
+  }
+
+  async #serve(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
+    const held = this.#maps.get(request.map);
+    if (!held) return undefined;
+    if (!held.map.isEstablished) await this.#synced(held.map);
+    // A write after the handover would be lost, so a leaving node passes it on to the next holder.
+    if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
+    return answerFrom(held, request, value);
+  }
+
+  async #serveOlder(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
+    const { older } = this.#driver.holdersOf(request.map);
+    if (this.#maps.has(request.map) || (older.length === 0 && !this.#borrowed.has(request.map))) return undefined;
+    const held = await this.#borrowed.borrow(request.map, older);
+    return held && answerFrom(held, request, value);
+  }
+
+  /** Waits until a map is up to date or closed. An incomplete map counts too, because its rest will never arrive. */
+  #synced(map: ClusterMap): Promise<void> {
+    const first = this.#firstSyncs.get(map) ?? map.synced().catch(() => 0);
+    this.#firstSyncs.set(map, first);
+    return new Promise((resolve, reject) => {
+      const text = `map ${JSON.stringify(map.name)} is not synchronized after ${MAP_REQUEST_MS} ms; nothing was changed`;
+      const cancel = this.#clock.after(MAP_REQUEST_MS, () => reject(new HearsayError('ERR_TIMEOUT', text)));
+      void first.then(cancel).then(resolve);
+    });
   }
 
   get names(): string[] {
@@ -80,7 +108,7 @@ export class ClusterMaps {
   }
 
   get usage(): MapUsage[] | undefined {
-    return this.#maps.size > 0 ? [...this.#maps.values()].map(({ usage }) => usage) : undefined;
+    return this.#maps.size > 0 ? [...this.#maps.values()].map(({ map }) => map.usage) : undefined;
   }
 
   /**
@@ -95,6 +123,10 @@ export class ClusterMaps {
     this.#driver.onMemberChange(member);
   }
 
+  onZoneChange(zone: string, isLost: boolean): void {
+    this.#driver.onZoneChange(zone, isLost);
+  }
+
   /**
    * Hands the maps over to other members, then calls `leave` with the remaining time, but with at least half of
    * `timeoutMs`.
@@ -103,6 +135,7 @@ export class ClusterMaps {
    * HAND_OVER_IDLE_MS, or for half of `timeoutMs` if that is shorter.
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
+    this.#isLeaving = true;
     const beganMs = this.#clock.now();
     const idleMs = Math.min(HAND_OVER_IDLE_MS, timeoutMs > 0 ? timeoutMs / 2 : HAND_OVER_IDLE_MS);
     const leftMs = (): number => Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#clock.now() - beganMs)));
@@ -110,8 +143,10 @@ export class ClusterMaps {
   }
 
   stop(): void {
+    this.#holders.stop();
+    this.#borrowed.stop();
     this.#driver.stop();
-    for (const map of this.#maps.values()) map.end();
+    for (const { map } of this.#maps.values()) map.end();
   }
 }
 

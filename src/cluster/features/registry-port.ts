@@ -3,6 +3,7 @@ import type { RegistryPort } from '../../registry/port.ts';
 import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
 import { Registry, type RegistryOptions } from '../../registry/registry.ts';
 import type { MapOptions } from '../../state/map-options.ts';
+import { SERVICES_MAP } from '../../state/replication/map-directory.ts';
 import type { Clock } from '../../util/clock.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
@@ -12,8 +13,6 @@ import { distancesTo, pairsOf } from './nearest.ts';
 import type { ClusterNode } from './node.ts';
 import type { Requests } from './requests.ts';
 
-/** Name of the map that contains the registry's data. */
-export const SERVICES_MAP = 'hearsay.services';
 /**
  * The options of the registry's map. Its records are small, and changes must reach everybody within a second. When many
  * members fail at once, the registry keeps using those members' records for a while. `ownerTtlMs` must be longer than

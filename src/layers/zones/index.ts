@@ -116,8 +116,12 @@ class ZoneWatch implements Layer {
     }
     this.#wasRelay = rank >= 0;
     if (rank < 0) return;
-    for (const relay of this.#zones.relays(own))
-      if (relay !== this.#port.self) this.#send(nowMs, ZONE_MESSAGE.request, relay, nowMs);
+    for (const relay of this.#zones.relays(own)) {
+      if (relay === this.#port.self) continue;
+      this.#send(nowMs, ZONE_MESSAGE.request, relay, nowMs);
+      // A relay that has started during an outage must learn when the outage began.
+      if (others.some((zone) => this.#zones.lost.has(zone))) this.#sendReports(nowMs, relay);
+    }
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
       const theirs = this.#zones.relays(zone);
@@ -131,6 +135,9 @@ class ZoneWatch implements Layer {
   /** Schedules an immediate tick if the member changes have made us a relay. */
   membersChanged(nowMs: number): void {
     if (!this.#wasRelay && this.#rank >= 0) this.dueMs = nowMs;
+    // A new relay asks at once for the lost zones, because the relay that it replaces may be about to leave.
+    if (!this.#hasAsked && this.#rank >= 0 && this.#zones.relays(this.#zones.own).length > 1)
+      this.#inquire(nowMs, () => {});
   }
 
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
@@ -138,8 +145,7 @@ class ZoneWatch implements Layer {
     const zone = this.#zones.zoneOf(from);
     if (message === undefined || zone === '') this.#port.refuse();
     else if (message.kind === ZONE_MESSAGE.ask) {
-      const body = encodeLinkReports({ reports: this.#reports(nowMs) });
-      if (zone === this.#zones.own) this.#port.send(from, body, { isBare: true });
+      if (zone === this.#zones.own) this.#sendReports(nowMs, from);
     } else if (message.kind === ZONE_MESSAGE.links) this.#receiveLinkReports(nowMs, from, zone, message);
     else if (message.kind === ZONE_MESSAGE.state) this.#receiveState(nowMs, zone, message);
     else this.#receiveHeartbeat(nowMs, from, zone, message);
@@ -161,20 +167,26 @@ class ZoneWatch implements Layer {
   }
 
   #inquire(nowMs: number, notify: (reports: LinkReports['reports']) => void): void {
-    this.#hasAsked = true;
     this.dueMs ??= nowMs + HEARTBEAT_MS;
     const relays = this.#zones.relays(this.#zones.own).filter((relay) => relay !== this.#port.self);
+    this.#hasAsked ||= relays.length > 0;
     const own = this.#rank >= 0 ? this.#reports(nowMs) : undefined;
     for (const relay of this.#inquiry.start(nowMs, relays, own, notify))
       this.#port.send(relay, Uint8Array.of(ZONE_MESSAGE.ask), { isBare: true });
+  }
+
+  #sendReports(nowMs: number, to: MemberRef): void {
+    this.#port.send(to, encodeLinkReports({ reports: this.#reports(nowMs) }), { isBare: true });
   }
 
   #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
     // others() searches the whole member table, so call it only if a report says that a zone is lost (an odd epoch).
     const isAnyLost = [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
     for (const name of isAnyLost ? this.#zones.others() : []) {
-      const { linkEpoch = 0 } = reports.get(hashOf(name)) ?? {};
-      if (linkEpoch % 2 === 1) this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch, zone: name });
+      const report = reports.get(hashOf(name));
+      if (!report || report.linkEpoch % 2 === 0 || zone !== this.#zones.own) continue;
+      this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch: report.linkEpoch, zone: name });
+      this.#links.get(name)?.onReported(nowMs, report);
     }
     this.#inquiry.onAnswer(from, reports);
   }

@@ -108,7 +108,7 @@ export class ZoneLink {
     return {
       linkEpoch: this.linkEpoch,
       roundTripMs: this.roundTripMs,
-      lagMs: isEqual ? 0 : nowMs - this.#equalMs,
+      lagMs: this.isLost ? nowMs - this.lostMs + SILENT_MS : isEqual ? 0 : nowMs - this.#equalMs,
       sent,
       received,
       sentPerSecond: inSecond(sent - first.sent),
@@ -144,8 +144,13 @@ export class ZoneLink {
     return true;
   }
 
+  /** Adopts the start of an outage from a relay's report, because the outage may be older than this process. */
+  onReported(nowMs: number, { linkEpoch, lagMs }: ZoneLinkReport): void {
+    if (this.isLost && linkEpoch === this.linkEpoch) this.lostMs = Math.min(this.lostMs, nowMs - lagMs + SILENT_MS);
+  }
+
   setEpoch(nowMs: number, linkEpoch: number): void {
-    if (!this.isLost) this.lostMs = nowMs;
+    this.lostMs = nowMs;
     this.linkEpoch = linkEpoch;
     // Exchange member lists soon, because many updates were probably missed while the zone was unreachable.
     this.exchangeSoon(nowMs);

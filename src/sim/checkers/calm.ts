@@ -65,7 +65,7 @@ export class CalmChecker implements Checker {
 }
 
 /** The packets that one member's probes and heartbeats cause in `ms` in an idle cluster, including the acks. */
-function packetsIn({ engine }: SimNode, ms: number): number {
+export function packetsIn({ engine }: SimNode, ms: number): number {
   const { probeIntervalMs, ringIntervalMs } = engine.config;
   const ring = ringIntervalMs > 0 ? ms / ringIntervalMs + (2 * ms) / probeIntervalMs / 8 : 0;
   return (2 * ms) / probeIntervalMs + ring;

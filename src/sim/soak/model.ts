@@ -52,11 +52,6 @@ export class Model {
     return (this.#cells.get(id) ?? []).every(({ by, dueMs }) => by === member || dueMs <= nowMs);
   }
 
-  /** True while a write by `member` may not have reached all readers yet. */
-  isPending(member: string, nowMs: number): boolean {
-    return [...this.#cells.values()].flat().some(({ by, dueMs }) => by === member && dueMs > nowMs);
-  }
-
   /** Forgets the versions that no reader may see any more. `wallMs` is the time of the slowest clock. */
   prune(nowMs: number, wallMs: number): void {
     for (const [id, versions] of this.#cells) {
@@ -76,19 +71,25 @@ export class Model {
    */
   problemOf(seen: Cells, nowMs: number, wallMs: number, missedMs = 0): string | undefined {
     for (const id of new Set([...this.#cells.keys(), ...seen.keys()])) {
-      const versions = this.#cells.get(id) ?? [];
-      const due = versions.findLastIndex(({ dueMs }) => dueMs <= nowMs);
-      const allowed = versions
-        .slice(Math.max(0, due))
-        .filter(({ fromMs }) => fromMs <= nowMs)
-        .flatMap((version) => [valueAt(version, wallMs), valueAt(version, Math.max(wallMs, missedMs))]);
-      if (due < 0) allowed.push(undefined);
+      const allowed = this.allowed(id, nowMs, wallMs, missedMs);
       const value = seen.get(id);
       if (allowed.includes(value)) continue;
       const kind = value === undefined ? 'missing' : allowed.some((each) => each !== undefined) ? 'stale' : 'present';
       return `${kind}: ${id} is ${value}, expected ${[...new Set(allowed)].map(String).join(' or ')}`;
     }
     return undefined;
+  }
+
+  /** The values that a reader may see in one cell. See problemOf(). */
+  allowed(id: string, nowMs: number, wallMs: number, missedMs = 0): (string | undefined)[] {
+    const versions = this.#cells.get(id) ?? [];
+    const due = versions.findLastIndex(({ dueMs }) => dueMs <= nowMs);
+    const allowed = versions
+      .slice(Math.max(0, due))
+      .filter(({ fromMs }) => fromMs <= nowMs)
+      .flatMap((version) => [valueAt(version, wallMs), valueAt(version, Math.max(wallMs, missedMs))]);
+    if (due < 0) allowed.push(undefined);
+    return allowed;
   }
 }
 

@@ -34,6 +34,12 @@ export interface SoakPlan {
   /** True when each replica has a listener that rewrites all its lease entries when the first of them expires. */
   readonly hasWritingListener: boolean;
   readonly hasRegistry: boolean;
+  /** True when a deploy may replace several members, or all, at once. */
+  readonly leavesTogether: boolean;
+  /** True when zones are cut off for some seconds. */
+  readonly losesZones: boolean;
+  /** True when leaves read the maps. */
+  readonly hasLeaves: boolean;
   /**
    * True for a run that includes members of release 0.3.0. The run then exercises and checks only the behaviour that
    * release 0.3.0 gets right.
@@ -56,6 +62,9 @@ export function drawPlan(random: Prng, isMixed: boolean): SoakPlan {
     sessionTtlsMs: pick([], [300, 2000], [2000, 20_000]),
     hasWritingListener: pick(true, false, false),
     hasRegistry: pick(true, false),
+    leavesTogether: pick(true, false) && !isMixed,
+    losesZones: pick(true, true, false) && !isMixed,
+    hasLeaves: pick(true, false) && !isMixed,
     isMixed,
   };
   if (!isMixed) return plan;

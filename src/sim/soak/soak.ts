@@ -3,10 +3,11 @@ import type { ClusterMap } from '../../cluster/features/map.ts';
 import type { Prng } from '../../util/prng.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
+import { LeafReader } from './leaf-reader.ts';
 import { Model, type Version } from './model.ts';
 import { COLLECTOR_MS, OWNER_TTL_MS, optionsOf, type SoakPlan } from './plan.ts';
 import { Mirror, readCells } from './reader.ts';
-import { type SoakClock, Workload, type Writer } from './workload.ts';
+import { KEYS, type SoakClock, Workload, type Writer } from './workload.ts';
 
 const STEP_MS = 250;
 /** A write must have reached all members after this time, ms. */
@@ -19,6 +20,8 @@ const EXPIRY_MS = 2500;
 const TOMBSTONE_MS = 45 * COLLECTOR_MS;
 /** The longest time that a member may wait for anything, ms. */
 const WAIT_MS = 30_000;
+/** How long a zone is cut off, ms. That is longer than OWNER_TTL_MS, and the others need 4 s to notice it. */
+const OUTAGE_MS = 8000;
 /** The names of the maps. Every member opens the first one. */
 const MAPS = ['common', 'rare'] as const;
 const LAN = { ringIntervalMs: 0, urgentNews: false };
@@ -33,6 +36,7 @@ interface Member {
   readonly node: SimNode;
   readonly cluster: Cluster;
   readonly isSlow: boolean;
+  readonly zone: string | undefined;
   /** `opened` holds all maps that the member has opened, by name. `replicas` holds those that have also synced. */
   readonly opened: Map<string, ClusterMap>;
   readonly replicas: Map<string, Replica>;
@@ -64,13 +68,21 @@ export class Soak {
   readonly #members = new Set<Member>();
   #endings: Ending[] = [];
   #started = 0;
+  /** While a zone is lost: when the zones must have caught up with each other again. */
+  #healedMs = 0;
+  /** The leaf that reads now, and the members that it knew at its start. */
+  #reader: { readonly reader: LeafReader; readonly seeds: readonly Member[] } | undefined;
+  #leaves = 0;
   #failure: unknown;
 
   constructor(simulation: Simulation, plan: SoakPlan, random: Prng) {
     this.#simulation = simulation;
     this.#plan = plan;
     this.#random = random;
-    this.#clock = { nowMs: () => simulation.nowMs, dueMs: () => simulation.nowMs + this.#deliveryMs };
+    this.#clock = {
+      nowMs: () => simulation.nowMs,
+      dueMs: () => Math.max(this.#healedMs, simulation.nowMs + this.#deliveryMs),
+    };
     this.#workloads = new Map(MAPS.map((name) => [name, new Workload(plan, random, this.#clock)]));
   }
 
@@ -80,8 +92,12 @@ export class Soak {
     for (let i = 0; i < members; i++) await this.#start();
     while (this.#simulation.nowMs < durationMs) {
       await this.#pass(Math.min(this.#random.below(2 * deployMs), durationMs - this.#simulation.nowMs));
+      if (this.#plan.losesZones && this.#random.below(4) === 0) await this.#loseZone();
       await this.#changeMembers();
     }
+    await this.#pass(this.#deliveryMs);
+    for (const member of this.#members) member.isEnding = true;
+    this.#reader?.reader.leaf.crash();
   }
 
   get #deliveryMs(): number {
@@ -112,7 +128,7 @@ export class Soak {
     this.#note(`${name} starts: ${JSON.stringify({ zone, isSlow, aheadMs: node.clockErrorMs })}`);
     const cluster = this.#simulation.cluster(name);
     const seed = this.#pick(this.#members);
-    const member: Member = { node, cluster, isSlow, opened: new Map(), replicas: new Map(), isEnding: false };
+    const member: Member = { node, cluster, isSlow, zone, opened: new Map(), replicas: new Map(), isEnding: false };
     for (const [event, status] of [
       ['leave', 'left'],
       ['dead', 'dead'],
@@ -129,7 +145,7 @@ export class Soak {
     return member;
   }
 
-  /** Changes the membership: either a deploy replaces a member, or a member crashes and a new one starts. */
+  /** Changes the membership: either a deploy replaces some members, or a member crashes and a new one starts. */
   async #changeMembers(): Promise<void> {
     const old = this.#pick(this.#members) as Member;
     const isCrash = this.#plan.hasCrashes && this.#random.below(3) === 0 && this.#isDispensable(old, MAPS);
@@ -143,13 +159,43 @@ export class Soak {
       await this.#start();
       return;
     }
+    const isTogether = this.#plan.leavesTogether && this.#random.below(2) === 0;
+    const leaving = [...this.#members].filter((member) => member === old || (isTogether && this.#random.below(4) > 0));
     const successor = await this.#start();
-    for (const name of old.opened.keys()) if (!successor.opened.has(name)) this.#open(successor, name);
+    for (const name of leaving.flatMap(({ opened }) => [...opened.keys()]))
+      if (!successor.opened.has(name)) this.#open(successor, name);
     if (this.#plan.isMixed) await this.#pass(SLOW_DELIVERY_MS);
-    this.#note(`${old.node.name} leaves`);
-    old.isEnding = true;
-    this.#end(old);
-    await this.#await(old.cluster.leave());
+    for (const member of leaving) {
+      this.#note(`${member.node.name} leaves`);
+      member.isEnding = true;
+      this.#end(member);
+    }
+    await this.#await(Promise.all(leaving.map(({ cluster }) => cluster.leave())));
+    while (this.#members.size < this.#plan.members) await this.#start();
+  }
+
+  /** Cuts a zone off while both sides write. A map that only the other side has must not keep synced() waiting. */
+  async #loseZone(): Promise<void> {
+    const simulation = this.#simulation;
+    const inside = this.#pick(this.#members) as Member;
+    const outside = [...this.#members].find(({ zone }) => zone !== inside.zone);
+    if (!outside || this.#endings.length > 0) return;
+    const far = outside.cluster.map('far');
+    this.#healedMs = simulation.nowMs + SLOW_DELIVERY_MS + OUTAGE_MS + SLOW_DELIVERY_MS;
+    // The earlier writes have earlier deadlines.
+    await this.#pass(SLOW_DELIVERY_MS);
+    this.#note(`${inside.zone} is cut off`);
+    const names = [...this.#members].filter(({ zone }) => zone === inside.zone).map(({ node }) => node.name);
+    const heal = simulation.partition(names);
+    const near = inside.cluster.map('far');
+    await Promise.all([simulation.untilAsync(near.synced(), OUTAGE_MS), this.#pass(OUTAGE_MS)]);
+    heal();
+    await this.#pass(SLOW_DELIVERY_MS);
+    for (const map of [near, far]) map.close();
+  }
+
+  get #isOutage(): boolean {
+    return this.#simulation.nowMs < this.#healedMs;
   }
 
   /** True when losing this member loses no data: each of the named maps that it has open is also synced elsewhere. */
@@ -162,6 +208,7 @@ export class Soak {
     const { name } = member.node;
     const { nowMs } = this.#simulation;
     this.#members.delete(member);
+    this.#reader?.reader.excuse();
     const versions: [Version, number][] = [];
     const end = (model: Model, prefix: string, keptMs: number, lateMs: number): void => {
       for (const id of model.ids(prefix)) {
@@ -212,16 +259,16 @@ export class Soak {
       .catch(this.#fail);
   }
 
-  /** A member closes a map only when it owns nothing there, and its writes have spread. */
+  /** A member deletes what it owns in a map, and closes the map in the same turn. */
   #close(member: Member, name: string): void {
-    const { model } = this.#workloads.get(name) as Workload;
-    const { nowMs } = this.#simulation;
-    if (model.isPending(member.node.name, nowMs) || model.ids(`own/${member.node.name}/`).length > 0) return;
-    if (!member.replicas.has(name) || !this.#isDispensable(member, [name])) return;
+    const replica = member.replicas.get(name);
+    if (!replica || !this.#isDispensable(member, [name])) return;
+    this.#workloads.get(name)?.deleteJobs(replica);
     this.#note(`${member.node.name} closes ${name}`);
     member.opened.get(name)?.close();
     member.opened.delete(name);
     member.replicas.delete(name);
+    if (this.#random.below(4) === 0) this.#open(member, name);
   }
 
   #register(member: Member): void {
@@ -237,10 +284,31 @@ export class Soak {
     const member = this.#pick([...this.#members].filter(({ isEnding }) => !isEnding));
     if (!member) return;
     for (const [name, replica] of member.replicas) this.#workloads.get(name)?.step(replica);
-    if (!this.#plan.opensLate || this.#random.below(20) > 0 || this.#members.size !== this.#plan.members) return;
+    if (this.#plan.hasLeaves) this.#readByLeaf();
+    if (this.#isOutage) return;
+    if (!this.#plan.opensLate || this.#random.below(10) > 0 || this.#members.size !== this.#plan.members) return;
     if (this.#plan.hasRegistry && member.registryMs === undefined) this.#register(member);
     else if (member.opened.has('rare')) this.#close(member, 'rare');
     else this.#open(member, 'rare');
+  }
+
+  /** Leaves come and go. One whose seeds have all ended is replaced, because simulated seeds are fixed addresses. */
+  #readByLeaf(): void {
+    const members = [...this.#members];
+    if (!this.#reader?.seeds.some((seed) => this.#members.has(seed)) || this.#random.below(60) === 0) {
+      this.#reader?.reader.leaf.crash();
+      const names = members.map(({ node }) => node.name);
+      const leaf = this.#simulation.addLeaf(`leaf-${this.#leaves++}`, names);
+      this.#reader = { reader: new LeafReader(leaf), seeds: members };
+    }
+    const { reader } = this.#reader;
+    const name = this.#pick(MAPS) as string;
+    if (!reader.isReading && members.some(({ replicas }) => replicas.has(name)))
+      reader
+        .read(name, `k${this.#random.below(KEYS)}`, (this.#workloads.get(name) as Workload).model)
+        .catch(this.#fail);
+    reader.observe(this.#simulation.nowMs);
+    if (this.#isOutage || this.#endings.length > 0) reader.excuse();
   }
 
   // Time
@@ -281,7 +349,9 @@ export class Soak {
       complain(mirror.problemOf(cells, nowMs, EXPIRY_MS), name);
       complain(this.#growthOf(map, workload), name);
     }
-    if (nowMs - (member.registryMs ?? nowMs) <= SLOW_DELIVERY_MS) return;
+    const unasked = MAPS.find((name) => !member.opened.has(name) && member.cluster.mapNames().includes(name));
+    complain(unasked && `leaf: a read has opened ${unasked}`, 'the maps');
+    if (this.#isOutage || nowMs - (member.registryMs ?? nowMs) <= SLOW_DELIVERY_MS) return;
     const instances = member.cluster.registry().all('web');
     this.#services.prune(nowMs, slowestMs);
     complain(

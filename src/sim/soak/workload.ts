@@ -5,7 +5,7 @@ import { Model } from './model.ts';
 import { LIMITS, type SoakPlan } from './plan.ts';
 import { CRDT } from './reader.ts';
 
-const KEYS = 10;
+export const KEYS = 10;
 const ELEMENTS = 4;
 const LEASES = 5;
 const LEASE_MS = 3000;
@@ -85,8 +85,7 @@ export class Workload {
         this.#write(writer, `own/${name}/${value}`, value, () => map.own.set(value, value));
         break;
       case 5:
-        for (const [job] of [...map.own.entries()])
-          this.#write(writer, `own/${name}/${job}`, undefined, () => map.own.delete(job));
+        this.deleteJobs(writer);
         break;
       case 6:
         this.#write(writer, `set/${element}`, element, () => map.orSet(CRDT).add(element));
@@ -106,6 +105,12 @@ export class Workload {
       default:
         for (const ttlMs of sessionTtlsMs) this.#set(writer, `session-${this.#serial++}`, value, ttlMs);
     }
+  }
+
+  deleteJobs(writer: Writer): void {
+    const { map, name } = writer;
+    for (const [job] of [...map.own.entries()])
+      this.#write(writer, `own/${name}/${job}`, undefined, () => map.own.delete(job));
   }
 
   /** Writes leases that expire together. When one of them has expired, a listener writes all of them again. */

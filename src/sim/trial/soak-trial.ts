@@ -1,6 +1,7 @@
 import { Prng } from '../../util/prng.ts';
 import { drawPlan } from '../soak/plan.ts';
 import { Soak } from '../soak/soak.ts';
+import { checkIdleAsync, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 interface SoakTrialOptions extends TrialOptions {
@@ -17,7 +18,10 @@ export async function runSoakTrial(seed: number, options: SoakTrialOptions = {})
   const plan = drawPlan(random, options.isMixed ?? false);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
   const soak = new Soak(simulation, plan, random);
-  const error: unknown = await soak.run().catch((thrown: unknown) => thrown);
+  const error: unknown = await soak
+    .run()
+    .then(() => checkIdleAsync(simulation, { messages: 3 + relayMessages(plan.zones) }))
+    .catch((thrown: unknown) => thrown);
   for (const { name } of simulation.up) simulation.crash(name);
   const nodes = plan.members;
   return {

@@ -16,8 +16,8 @@
  *
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...
- *   flags         1 from the opener, 2 busy, 4 the acceptor does not listen, 8 no answer expected, 16 over;
- *                 the upper three bits are the packet's number
+ *   flags         1 from the opener, 2 busy, 4 the acceptor does not listen (from the opener) or is leaving (from the
+ *                 acceptor), 8 no answer expected, 16 over; the upper three bits are the packet's number
  *
  * Numbers are LEB128 varints, zigzag-encoded if signed; u8, u16 and u32 are little-endian. A writer's first mention in
  * a message is 0, length and name, and later ones are its number.

@@ -24,9 +24,10 @@ const FINISHED_MAX = 64;
 
 /**
  * The flags in the first byte of a message's head. `last` means that the sender expects no answer. `over` means that
- * the exchange has ended, and is sent in case the other side still waits for an answer.
+ * the exchange has ended, and is sent in case the other side still waits for an answer. Only the opener sets
+ * `isOneWay`, and only the other side `isLeaving`, so they share a bit.
  */
-const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
+const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, isLeaving: 4, last: 8, over: 16 } as const;
 /** The upper three bits of the flags byte hold the packet's sequence number (see retransmission.ts). */
 const NUMBER_SHIFT = 5;
 /** Maximum number of bytes in front of the message in a packet: id, flags and length. */
@@ -60,6 +61,9 @@ export interface ExchangeReport {
   readonly needsFull: boolean;
 }
 
+/** Gets the result of an exchange. `isPeerLeaving` is true when the other member is about to drop its replica. */
+export type Reported = (report: ExchangeReport, isPeerLeaving: boolean) => void;
+
 interface Exchange {
   readonly peer: string;
   readonly id: number;
@@ -68,7 +72,7 @@ interface Exchange {
   readonly conversation: Conversation;
   readonly retransmission: Retransmission;
   readonly beganMs: number;
-  readonly report: ((report: ExchangeReport) => void) | undefined;
+  readonly report: Reported | undefined;
   touchedMs: number;
   turns: number;
   /** Received messages that are not handled yet. */
@@ -81,6 +85,7 @@ interface Exchange {
   /** `isLast` is true when our latest message ends the exchange, and `areTheyDone` when the peer's latest does. */
   isLast: boolean;
   areTheyDone: boolean;
+  isPeerLeaving: boolean;
 }
 
 export interface ExchangeOptions {
@@ -95,10 +100,11 @@ export interface ExchangeOptions {
   /** Retransmits a packet, in a form that older versions ignore. */
   readonly repeat?: (to: string, body: Uint8Array) => void;
   /** Called for each record that an exchange sends. */
-  readonly sending?: (slot: number) => void;
+  readonly sending?: (slot: number, bytes: number) => void;
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
   /** True when the peer supports compressed messages (see packMessage()). */
   readonly doesUnpack: (peer: string) => boolean;
+  readonly random: () => number;
 }
 
 /**
@@ -107,6 +113,8 @@ export interface ExchangeOptions {
  * Each call of work() handles only one message, so a large state never blocks the event loop for long.
  */
 export class Exchanges {
+  /** True once this replica is being handed over. The members that open an exchange are told so. */
+  isLeaving = false;
   readonly #options: ExchangeOptions;
   readonly #store: ReconcileStore;
   readonly #exchanges = new Map<string, Exchange>();
@@ -157,14 +165,7 @@ export class Exchanges {
   }
 
   /** Opens an exchange. */
-  begin(
-    nowMs: number,
-    peer: string,
-    strategy: Strategy,
-    mode: ExchangeMode,
-    salt: number,
-    report?: (report: ExchangeReport) => void,
-  ): void {
+  begin(nowMs: number, peer: string, strategy: Strategy, mode: ExchangeMode, salt: number, report?: Reported): void {
     const store = mode === 'push' ? deaf(this.#store) : this.#store;
     const exchange = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
@@ -187,6 +188,7 @@ export class Exchanges {
       this.#options.send(peer, this.#lastPackets.get(key) ?? gone, false, 0, false);
       return;
     }
+    exchange.isPeerLeaving ||= isOpener && (flags & FLAG.isLeaving) !== 0;
     if (flags & FLAG.busy) {
       this.#end(nowMs, exchange, 'busy');
       return;
@@ -240,7 +242,7 @@ export class Exchanges {
       if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
       else if (nowMs - exchange.touchedMs > SILENCE_MS) this.#end(nowMs, exchange, 'no answer');
       else {
-        const packet = exchange.retransmission.poll(nowMs);
+        const packet = exchange.retransmission.poll(nowMs, this.#options.random);
         if (packet) this.#options.repeat?.(exchange.peer, packet);
       }
     }
@@ -279,7 +281,7 @@ export class Exchanges {
     isOpener: boolean,
     strategy: Strategy,
     conversation: Conversation,
-    report: ((report: ExchangeReport) => void) | undefined,
+    report: Reported | undefined,
   ): Exchange {
     const exchange: Exchange = {
       peer,
@@ -298,6 +300,7 @@ export class Exchanges {
       isStreamOpen: false,
       isLast: false,
       areTheyDone: false,
+      isPeerLeaving: false,
     };
     this.#exchanges.set(keyOf(peer, id, isOpener), exchange);
     if (!isOpener) this.#accepted++;
@@ -390,7 +393,7 @@ export class Exchanges {
   }
 
   #head(exchange: Exchange, flags: number): MessageWriter {
-    return head(exchange.id, flags | (exchange.isOpener ? FLAG.fromOpener : 0));
+    return head(exchange.id, flags | (exchange.isOpener ? FLAG.fromOpener : this.isLeaving ? FLAG.isLeaving : 0));
   }
 
   /** Sends the last packet of an exchange. The other side asks for it again if it is lost. */
@@ -415,7 +418,7 @@ export class Exchanges {
       durationMs: nowMs - exchange.beganMs,
       needsFull: exchange.conversation.needsFull,
     };
-    exchange.report?.(report);
+    exchange.report?.(report, exchange.isPeerLeaving);
     this.#options.finished(report, nowMs);
   }
 }
@@ -431,8 +434,9 @@ function watched(store: ReconcileStore, sending: ExchangeOptions['sending']): Re
     log,
     ...(recent && { recent }),
     read: (slot) => {
-      sending?.(slot);
-      return store.read(slot);
+      const entry = store.read(slot);
+      sending?.(slot, entry.value.length);
+      return entry;
     },
     apply: (nowMs, entries, covers) => store.apply(nowMs, entries, covers),
     discard: (nowMs, write) => store.discard(nowMs, write),

@@ -1,5 +1,5 @@
 import type { Prng } from '../../util/prng.ts';
-import { Comparisons, type ComparisonsPort, MEMBERS, RETRY_MS } from './comparisons.ts';
+import { CHECK_MS, Comparisons, type ComparisonsPort, MEMBERS } from './comparisons.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
@@ -59,6 +59,12 @@ export class InitialSync {
     this.#waiting.push(done);
   }
 
+  /** Forgets the callbacks of wait(). */
+  cancel(): void {
+    this.#waiting.length = 0;
+    this.dueMs = Number.POSITIVE_INFINITY;
+  }
+
   /** Discards all comparisons, also the running ones. */
   reset(): void {
     this.#comparisons = new Comparisons(this.#prng, this.#port);
@@ -103,13 +109,26 @@ export class InitialSync {
     const unheard = this.unheard(nowMs);
     comparisons.ask(nowMs, missing, wanted);
     comparisons.ask(nowMs, unheard, ASKED_AT_ONCE);
-    this.dueMs = nowMs + RETRY_MS;
+    this.dueMs = nowMs + CHECK_MS;
     if (missing.length + unheard.length > 0 || this.#port.isWaiting() || this.#askOldest(nowMs)) return false;
     const lostWith = this.#lostWith(nowMs);
     if (lostWith !== undefined && this.#port.isExchanging(lostWith)) return false;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const done of this.#waiting.splice(0)) done(Math.min(MEMBERS, comparisons.complete.size), lostWith);
     return true;
+  }
+
+  /** True once the map was compared with any member, and has had the time to find the others. */
+  isEstablished(nowMs: number): boolean {
+    return this.hasFinishedAny && this.#port.ageMs(nowMs) >= ESTABLISHED_MS;
+  }
+
+  /**
+   * A cheaper test than wait(): true once the map was compared with one established replica, or with the oldest. It
+   * starts the comparison with the oldest if necessary.
+   */
+  catchUp(nowMs: number): boolean {
+    return this.hasFinishedAny && !this.#port.isWaiting() && !this.#askOldest(nowMs);
   }
 
   /**

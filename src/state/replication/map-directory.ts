@@ -4,65 +4,78 @@ import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { checkLimits } from '../store/limits.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
+import type { Peer } from './peers.ts';
 
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
-export const DIRECTORY = 'hearsay.maps';
-/**
- * The options of the directory map. Its gossip interval equals that of the service registry's map, so that the first
- * records of both maps share a packet. Tombstones are compared rarely, because the directory has almost none.
- *
- * `reliesOnRing` skips routine anti-entropy exchanges while ring heartbeats already compare the map's checksum. So the
- * directory costs an idle member no packets.
- */
-export const DIRECTORY_OPTIONS: ResolvedMapOptions = {
-  ...resolveMapOptions({ gossipIntervalMs: 100, antiEntropyIntervalMs: 20_000, certificateIntervalMs: 600_000 }),
-  reliesOnRing: true,
-};
-export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 1_000_000, ownRecords: 1 });
+export const DIRECTORY = 'hearsay.maps.2';
+/** The names that a program cannot open. The second is the directory of release 0.4.0. */
+export const RESERVED_MAPS: readonly string[] = [DIRECTORY, 'hearsay.maps'];
+/** Name of the map that contains the registry's data. */
+export const SERVICES_MAP = 'hearsay.services';
+/** Maximum number of maps that one member has open. */
+export const MAPS_MAX = 10_000;
+/** The gossip interval equals that of the built-in maps, so that the first records of both share a packet. */
+export const DIRECTORY_OPTIONS: ResolvedMapOptions = resolveMapOptions({
+  gossipIntervalMs: 100,
+  antiEntropyIntervalMs: 20_000,
+  certificateIntervalMs: 600_000,
+});
+/** `ownRecords` leaves room for the records of a member's previous process, and for deletions that are under way. */
+export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 64, ownRecords: 4 * MAPS_MAX });
 
-const KEY = bytesOf('maps');
+const FLAG_LOCAL = 1;
+const NOT_OPEN = new Uint8Array(0);
 
 /**
- * Records which member has which maps. The directory is itself a replicated map, in which each member owns one record.
- * The member rewrites that record when it opens or closes a map. The record lists, for each open map, its id (u32) and
- * when the member opened it (ms since 1970).
+ * Records which member has which maps. The directory is itself a replicated map, so an announcement is sent once,
+ * repaired and expired like any other record. A member owns one record for each of its maps:
  *
- * An announcement is therefore sent once, repaired and expired like any other record.
+ *   the map's name -> when the member opened it, varint ms since 1970 | flags u8
+ *
+ * Nearly every member has the registry's map, so for that map the rule is reversed: a member that lacks it says so, in
+ * an empty record. A member that only uses the registry therefore writes nothing here.
  */
 export class MapDirectory {
+  /** True once this replica has caught up with the others. Until then, a missing record proves nothing. */
+  isFetched = false;
   readonly #store: MapStore;
-  /** The time at which this member opened each of its maps, by map id. */
-  readonly #own = new Map<number, number>();
 
-  constructor(store: MapStore) {
+  /** `first` is the map that this member is about to open, if any. */
+  constructor(store: MapStore, first: string | undefined) {
     this.#store = store;
+    if (first !== SERVICES_MAP) this.closed(SERVICES_MAP);
   }
 
-  /** Announces that we have opened or closed this map. */
-  announce(id: number, isOpen: boolean): void {
-    if (isOpen) this.#own.set(id, this.#store.wallMs);
-    else this.#own.delete(id);
-    const out = new MessageWriter();
-    for (const [each, openedMs] of this.#own) {
-      out.word(each);
-      out.varint(openedMs);
-    }
-    this.#store.overwrite(keyOf(this.#store.node), out.toBytes());
+  opened(map: string, isLocal: boolean): void {
+    const key = keyOf(this.#store.node, map);
+    if (map === SERVICES_MAP && !this.#store.get(key)) return;
+    const out = new MessageWriter(16);
+    out.varint(this.#store.wallMs);
+    out.byte(isLocal ? FLAG_LOCAL : 0);
+    this.#store.overwrite(key, out.toBytes());
   }
 
-  /** When a member opened a map. Infinity: it does not have the map. undefined: it has announced nothing yet. */
-  openedMs(member: string, id: number): number | undefined {
-    const payload = this.#store.get(keyOf(member))?.payload;
-    if (payload === undefined) return undefined;
+  closed(map: string): void {
+    const key = keyOf(this.#store.node, map);
+    if (map === SERVICES_MAP) this.#store.overwrite(key, NOT_OPEN);
+    else this.#store.remove([key]);
+  }
+
+  /**
+   * When a peer opened a map. Infinity: it does not have the map, or keeps it to a zone that is not ours. undefined: it
+   * is presumed to have the map.
+   */
+  openedMs(peer: Peer, map: string): number | undefined {
+    if (!peer.announces) return undefined;
+    const payload = this.#store.get(keyOf(peer.name, map))?.payload;
+    if (payload === undefined) return map === SERVICES_MAP || !this.isFetched ? undefined : Number.POSITIVE_INFINITY;
     const input = new MessageReader(payload);
-    while (input.left > 0 && input.refused === undefined) {
-      const [each, openedMs] = [input.u32(), input.varint()];
-      if (each === id) return openedMs;
-    }
-    return Number.POSITIVE_INFINITY;
+    const [openedMs, flags] = [input.varint(), input.u8()];
+    const isForeign = (flags & FLAG_LOCAL) !== 0 && peer.zone !== undefined;
+    return input.refused !== undefined || isForeign ? Number.POSITIVE_INFINITY : openedMs;
   }
 }
 
-function keyOf(member: string): Uint8Array {
-  return recordKey(SPACE.own, bytesOf(member), KEY);
+function keyOf(member: string, map: string): Uint8Array {
+  return recordKey(SPACE.own, bytesOf(member), bytesOf(map));
 }

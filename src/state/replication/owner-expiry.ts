@@ -135,6 +135,7 @@ export class OwnerExpiry {
     if (owner === this.#store.node || this.#port.hasMap(owner)) return true;
     const peer = this.#port.peers.get(owner);
     if (!peer?.isLive) return false;
+    if (peer.isCutOff && !absence) return true;
     // A writer's generation is the time at which it opened the map. So the owner's current process wrote the records if
     // their generation is not before `startedMs`.
     //

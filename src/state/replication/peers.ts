@@ -28,6 +28,8 @@ export interface Peer {
   readonly startedMs?: number;
   /** The name of its zone, if it is not in ours. */
   readonly zone?: string | undefined;
+  /** True for a live member of a zone that ours cannot reach. Nobody waits for it, but its records stay. */
+  readonly isCutOff?: boolean;
 }
 
 /** The properties of a member that maps need. */
@@ -62,6 +64,7 @@ export class PeerTracker {
    * The members that have changed, by name. A value of undefined means that the member has to be read from the table.
    */
   #changed = new Map<string, MemberLike | undefined>();
+  readonly #lostZones = new Set<string>();
   #isAllChanged = false;
   #ownZone: string | undefined;
   #isRepaired = false;
@@ -102,6 +105,11 @@ export class PeerTracker {
 
   noteAll(): void {
     this.#isAllChanged = true;
+  }
+
+  noteZone(zone: string, isLost: boolean): void {
+    if (isLost) this.#lostZones.add(zone);
+    else this.#lostZones.delete(zone);
   }
 
   /** The peers that have changed since the last call. */
@@ -151,12 +159,18 @@ export class PeerTracker {
     const isRepaired = this.#isRepaired && member.isRepaired === true && its === this.#ownZone;
     const isSame = known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks;
     const isSameProcess = known?.startedMs === startedMs && known.announces === announces;
-    if (isSame && isSameProcess && known.zone === zone && known.isRepaired === isRepaired) return undefined;
+    const isCutOff = zone !== undefined && this.#lostZones.has(zone);
+    const isSamePlace = known?.zone === zone && known?.isRepaired === isRepaired && known.isCutOff === isCutOff;
+    if (isSame && isSameProcess && isSamePlace) return undefined;
     const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
-    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, announces, startedMs, zone };
+    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, announces, startedMs, zone, isCutOff };
   }
 }
 
 export function isLiving({ status }: MemberLike): boolean {
   return status === STATUS.alive || status === STATUS.suspect;
+}
+
+export function isReachable(peer: Peer | undefined): boolean {
+  return peer?.isLive === true && !peer.isCutOff;
 }

@@ -1,7 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
-import type { Peer } from './peers.ts';
+import { isReachable, type Peer } from './peers.ts';
 
 /**
  * How long we believe a member's answer "I do not have this map", ms. This applies to members that do not announce
@@ -19,8 +19,8 @@ export type Announced = (peer: Peer) => number | undefined;
  * The live members that share one map with this node, by zone. They are known from their announcements (MapDirectory),
  * or from a message about the map, which may arrive before its sender's announcement.
  *
- * Releases up to 0.3.0 announce only that they have some map. Such a member is presumed to have this one, unless it
- * refuses a message about it. The same holds for a new member until its first announcement arrives.
+ * A member of a release up to 0.4.0 is only known to have some map. It is presumed to have this one, unless it refuses
+ * a message about it. The same holds for every member until we have fetched the directory.
  */
 export class ReplicaPeers {
   /** The peers in our zone, and those without a zone. */
@@ -112,7 +112,7 @@ export class ReplicaPeers {
 
   /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(name: string): boolean {
-    return this.#peers.get(name)?.isLive === true && !this.isUnknown(name);
+    return isReachable(this.#peers.get(name)) && !this.isUnknown(name);
   }
 
   announces(name: string): boolean {
@@ -144,7 +144,7 @@ export class ReplicaPeers {
       this.#refusedUntil.delete(name);
     }
     const isSame = isSameProcess && peer.zone === before.zone && peer.isRepaired === before.isRepaired;
-    if (isSame && this.has(name) && this.#hasMap(peer)) return true;
+    if (isSame && !peer.isCutOff && this.has(name) && this.#hasMap(peer)) return true;
     const did = this.#remove(name, before);
     this.#add(name);
     return did;

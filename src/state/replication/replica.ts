@@ -4,19 +4,20 @@ import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { nodeOf, SPACE } from '../store/record.ts';
+import { copyEntry, nodeOf, SPACE } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import type { ComparisonsPort } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
-import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
-import { Handover, type HandoverRequest } from './handover.ts';
+import { type ExchangeMode, type ExchangeReport, Exchanges, type Reported } from './exchanges.ts';
+import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './handover.ts';
 import { InitialSync, type Synced } from './initial-sync.ts';
 import { LargeRecords } from './large-records.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
-import type { Peer } from './peers.ts';
+import { isReachable, type Peer } from './peers.ts';
 import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
 import { newReplicaStats } from './replica-stats.ts';
+import { Routine } from './routine.ts';
 import { readRumors, writeEntries } from './rumors.ts';
 import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
@@ -52,6 +53,8 @@ export interface ReplicaNode {
   readonly peers: ReadonlyMap<string, Peer>;
   /** What the members have announced about this map. */
   readonly announced: Announced;
+  /** By how much a map that does not change may stretch its intervals (see Routine). */
+  slowdownMax(): number;
 }
 
 /** A peer that has changed, and its previous state. */
@@ -100,19 +103,29 @@ export class Replica {
    */
   #peerCountBefore = 0;
   readonly #large: LargeRecords;
-  /** `#tickMs` is when tick() last ran. `#renewedMs` is when it last reset the budget GIVEN_BYTES_MAX. */
-  #tickMs: number;
+  /** When the wall clock's next second begins after the last tick(). Values expire by the second. */
+  #sweepMs: number;
+  /** When tick() last reset the budget GIVEN_BYTES_MAX. */
   #renewedMs: number;
   /** The next member on the ring that has the map, if our direct successor does not have it. */
   #next: string | undefined;
-  /** When the next exchange is due, and when the next routine exchange would be. */
+  /** Our checksum when the ring last said that our successor cannot compare it. */
+  #uncompared: number | undefined;
+  /** When an exchange is due that does not wait for the routine. */
   #exchangeAtMs: number;
-  #routineAtMs = Number.POSITIVE_INFINITY;
-  #collectAtMs: number;
+  readonly #routine: Routine;
+  readonly #slowdownMax: () => number;
+  #collectedMs: number;
+  /** The checksum after the last work(). */
+  #checksum = 0;
+  /** How many of our exchanges in a row have asked for a full comparison. */
+  #inconclusive = 0;
+  /** Records of this node's previous replica, which the next work() applies. */
+  #inherited: StateEntry[] = [];
   #wantsExchange = false;
   #wantsFull = false;
   #writtenBefore = 0;
-  /** The number of records that exchanges have sent. */
+  /** The bytes of the values that exchanges have sent. */
   #sent = 0;
   /**
    * The slots of the records that exchange partners turned out to lack after we restored a snapshot. The next complete
@@ -133,7 +146,7 @@ export class Replica {
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers, announced }: ReplicaNode,
+    { clock, peers, announced, slowdownMax }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
@@ -144,6 +157,8 @@ export class Replica {
     this.#options = options;
     this.#prng = prng;
     this.#send = send;
+    this.#routine = new Routine(options.intervalMs, prng);
+    this.#slowdownMax = slowdownMax;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
       send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
       overflowed: () => this.#exchangeSoon(),
@@ -152,11 +167,12 @@ export class Replica {
     this.#exchanges = new Exchanges({
       store,
       packetBytes: options.packetBytes,
+      random: () => prng.unit(),
       doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
       repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
-      sending: (slot) => {
-        this.#sent++;
+      sending: (slot, bytes) => {
+        this.#sent += bytes;
         this.#lacked?.add(slot);
       },
       finished: (report, atMs) => this.#finished(atMs, report),
@@ -179,11 +195,11 @@ export class Replica {
       ageMs: (atMs) => atMs - this.#history.sinceMs,
       wallMs: () => store.wallMs,
     });
-    this.#tickMs = nowMs;
+    this.#sweepMs = nowMs + 1000;
     this.#renewedMs = nowMs;
     // A random start, so that nodes that start together do not send at the same moments.
     this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
-    this.#collectAtMs = nowMs + Math.floor(prng.unit() * options.collector.intervalMs);
+    this.#collectedMs = nowMs + Math.floor((prng.unit() - 0.25) * options.collector.intervalMs);
   }
 
   /**
@@ -200,6 +216,15 @@ export class Replica {
     return this.#replicaPeers.mayShare(member);
   }
 
+  isEstablished(nowMs: number): boolean {
+    return this.#initialSync.isEstablished(nowMs);
+  }
+
+  /** See InitialSync.catchUp(). */
+  catchUp(nowMs: number): boolean {
+    return this.#initialSync.catchUp(nowMs);
+  }
+
   /** A u32 checksum of the map, equal at members whose copies are equal. */
   get checksum(): number {
     this.store.index.sum(0, 0, sum);
@@ -214,6 +239,7 @@ export class Replica {
    */
   repair(nowMs: number, peer: string): void {
     this.#noteMessage(nowMs, peer);
+    this.#uncompared = peer === '' ? this.checksum : undefined;
     if (!this.spreader.isRepaired || this.#holds > 0) return;
     this.#next = peer === '' ? this.#replicaPeers.after(this.store.node) : undefined;
     if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
@@ -230,8 +256,10 @@ export class Replica {
     replicaPeers.retry(nowMs);
     for (const [peer, before] of changes) {
       const { name } = peer;
-      this.#collector.notePeer(nowMs, peer, replicaPeers.update(name, before));
-      isReunion ||= replicaPeers.has(name) && before?.isLive === false;
+      const hadMap = replicaPeers.update(name, before);
+      this.#collector.notePeer(nowMs, peer, hadMap);
+      if (hadMap !== replicaPeers.has(name)) this.#routine.noteChange(nowMs);
+      isReunion ||= replicaPeers.has(name) && before !== undefined && !isReachable(before);
       this.#owners.notePeer(nowMs, name, before?.isLive === true);
     }
     this.spreader.followZones();
@@ -326,12 +354,14 @@ export class Replica {
       case BODY.ends:
         if (!this.#owners.hear(nowMs, body)) this.stats.messagesRefused++;
         break;
-      case BODY.unknown:
+      case BODY.unknown: {
+        const wasPeer = this.#replicaPeers.noteRefusal(nowMs, from);
         this.#exchanges.noteRefusal(nowMs, from);
-        if (!this.#replicaPeers.noteRefusal(nowMs, from)) break;
+        if (!wasPeer) break;
         this.spreader.followZones();
         if (from === this.#next) this.repair(nowMs, '');
         break;
+      }
       default:
         this.stats.messagesRefused++;
     }
@@ -350,41 +380,54 @@ export class Replica {
 
   /** Does a piece of the waiting work. Returns false when there is none. */
   work(nowMs: number): boolean {
+    this.#applyInherited(nowMs);
     const peer = this.#exchanges.nextPeer;
     this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
-    const hasMore = this.#exchanges.work(nowMs);
+    this.#exchanges.work(nowMs);
     this.spreader.arrival = undefined;
+    const { checksum } = this;
+    if (checksum !== this.#checksum) this.#routine.noteChange(nowMs);
+    this.#checksum = checksum;
     if (this.#wantsExchange && this.#exchangeAtMs > nowMs + 2 * SOON_MS)
       this.#exchangeAtMs = nowMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
     this.#wantsExchange = false;
     if (this.#handover?.advance(nowMs, this.#sent)) this.#handover = undefined;
-    return this.#initialSync.advance(nowMs) || hasMore;
+    return this.#initialSync.advance(nowMs) || this.#exchanges.nextPeer !== undefined;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
-    const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#tickMs + SOON_MS;
-    const ownMs = Math.min(checkMs, this.#exchangeAtMs, this.#collectAtMs);
+    const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
+    const ownMs = Math.min(checkMs, this.#exchangeDueMs, this.#collectAtMs);
     const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
     return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
+  get #exchangeDueMs(): number {
+    return this.#options.intervalMs > 0 ? Math.min(this.#exchangeAtMs, this.#routine.dueMs) : Number.POSITIVE_INFINITY;
+  }
+
+  get #collectAtMs(): number {
+    const slowdown = this.store.tombstones.size > 0 ? 1 : this.#routine.slowdown;
+    return this.#collectedMs + Math.max(1, Math.floor((slowdown * this.#options.collector.intervalMs) / 4));
+  }
+
   /** Does everything that is due. Call work() afterwards. */
   tick(nowMs: number): void {
-    const { gossipMs, intervalMs, collector } = this.#options;
+    const { gossipMs } = this.#options;
     this.store.sweep();
     this.store.restamper.tick(nowMs);
     this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.mayShare(peer));
     this.#history.tick(nowMs);
     this.#owners.tick(nowMs);
-    this.#tickMs = nowMs;
+    this.#sweepMs = nowMs + 1000 - (this.store.wallMs % 1000);
     if (nowMs >= this.#renewedMs + gossipMs) {
       this.#renewedMs = nowMs;
       this.#given = 0;
     }
     if (nowMs >= this.#collectAtMs) {
-      this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
+      this.#collectedMs = nowMs;
       // Regularly check for every owner whether its records should expire. Checking when a record arrives is not
       // enough, because an exchange can tell us of an owner through its WriterVersion alone, without any record.
       for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
@@ -392,7 +435,7 @@ export class Replica {
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
-    if (intervalMs > 0 && nowMs >= this.#exchangeAtMs) this.#exchangeWithAny(nowMs);
+    if (nowMs >= this.#exchangeDueMs) this.#exchangeWithAny(nowMs);
     this.spreader.tick(nowMs);
   }
 
@@ -405,12 +448,7 @@ export class Replica {
   }
 
   /** Compares with a member now, unless such an exchange is already running. */
-  exchange(
-    nowMs: number,
-    peer: string,
-    report?: (report: ExchangeReport) => void,
-    mode: ExchangeMode = this.#options.mode,
-  ): void {
+  exchange(nowMs: number, peer: string, report?: Reported, mode: ExchangeMode = this.#options.mode): void {
     if (!report && this.#exchanges.hasExchangeWith(peer)) return;
     const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
     this.#wantsFull = false;
@@ -425,8 +463,39 @@ export class Replica {
    * handover.
    */
   handOver(nowMs: number, request: HandoverRequest): void {
-    if (this.store.capacity.sharedRecords === 0) request.done(true);
+    this.#beginToLeave(nowMs);
+    if (this.store.capacity.sharedRecords === 0) request.done('taken');
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
+  }
+
+  /** Gives the map to the members that keep it, after the program has closed it. Owned records outlive the replica. */
+  handOverClosed(nowMs: number, done: HandoverRequest['done']): void {
+    this.#initialSync.cancel();
+    this.#beginToLeave(nowMs);
+    const awaitsReturn = (): boolean => this.#collector.awaitsReturn;
+    const request = { idleMs: HANDOVER_MS_MAX, hasCompany: () => false, awaitsReturn, done };
+    if (this.#replicaPeers.size === 0 && !awaitsReturn()) done('last');
+    else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
+  }
+
+  #beginToLeave(nowMs: number): void {
+    this.#applyInherited(nowMs);
+    this.#exchanges.isLeaving = true;
+    this.spreader.flush(nowMs);
+  }
+
+  /**
+   * Takes over the shared records of a replica that was closed, and whose handover this one cuts short. They arrive
+   * after the current turn, like the records of another member, so that the program's listeners see them.
+   */
+  inherit({ store }: Replica): void {
+    this.#inherited = Array.from(store.all(), (slot) => copyEntry(store.read(slot))).filter(
+      ({ key }) => key[0] !== SPACE.own && key[0] !== SPACE.horizon,
+    );
+  }
+
+  #applyInherited(nowMs: number): void {
+    if (this.#inherited.length > 0) this.store.apply(nowMs, this.#inherited.splice(0), []);
   }
 
   /**
@@ -447,19 +516,17 @@ export class Replica {
 
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
-    this.#handover?.cancel();
     this.#handover = undefined;
   }
 
   #exchangeWithAny(nowMs: number): void {
-    const { intervalMs, reliesOnRing } = this.#options;
-    const isRoutine = this.#exchangeAtMs === this.#routineAtMs;
-    // A random time between 0.75 and 1.25 intervals, so that nodes do not act at the same moments.
-    this.#routineAtMs = nowMs + Math.floor(intervalMs * (0.75 + this.#prng.unit() / 2));
-    this.#exchangeAtMs = this.#routineAtMs;
+    const isRoutine = this.#exchangeAtMs === Number.POSITIVE_INFINITY && this.#initialSync.hasFinishedAny;
+    this.#exchangeAtMs = Number.POSITIVE_INFINITY;
+    this.#routine.restart(nowMs, this.#slowdownMax());
     const peer = this.#partner();
     if (peer === undefined) return;
-    if (isRoutine && reliesOnRing && this.spreader.isRepaired && !this.#replicaPeers.isRemote(peer)) return;
+    const isOnRing = this.#options.reliesOnRing && this.spreader.isRepaired && this.#uncompared !== this.checksum;
+    if (isRoutine && isOnRing && !this.#replicaPeers.isRemote(peer)) return;
     this.exchange(nowMs, peer);
   }
 
@@ -482,15 +549,20 @@ export class Replica {
     if (report.needsFull) this.#wantsFull = true;
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
-    if (!report.isComplete) this.stats.exchangesFailed++;
-    // If this replica has completed no exchange yet and its partner has gone, try another member at once. Otherwise the
-    // replica would stay empty until the next regular exchange.
-    const needsPartner = !this.#initialSync.hasFinishedAny && !this.#replicaPeers.mayShare(report.peer);
-    if (needsPartner && this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
+    if (!report.isComplete) {
+      this.stats.exchangesFailed++;
+      this.#routine.noteChange(nowMs);
+    }
+    // If this replica has completed no exchange yet and its partner has gone or lacks the map, try another member at
+    // once. Otherwise the replica would stay empty until the next regular exchange.
+    const peers = this.#replicaPeers;
+    const isUseless = !peers.mayShare(report.peer) || (peers.announces(report.peer) && !peers.has(report.peer));
+    if (isUseless && !this.#initialSync.hasFinishedAny) this.#exchangeAtMs = nowMs;
     const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
     const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
-    if (!hasFound && !this.#wantsFull) return;
-    this.#exchangeSoon();
+    // Replicas with different secrets ask for a full comparison every time, so only the first request is urgent.
+    this.#inconclusive = this.#wantsFull ? this.#inconclusive + 1 : 0;
+    if (hasFound || this.#inconclusive === 1) this.#exchangeSoon();
   }
 
   /** Called after a complete exchange, when each side has all records that the other side had. */

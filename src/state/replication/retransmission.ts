@@ -1,7 +1,8 @@
+import { backoffMs } from '../../util/backoff.ts';
 import { bytesEqual } from '../../util/bytes.ts';
 
-/** The first timeout for the answer to a message of an exchange, ms. It doubles with each retransmission. */
-const FIRST_TIMEOUT_MS = 200;
+/** The timeout for the answer to a message of an exchange. */
+const TIMEOUT = { firstMs: 200, maxMs: 8000 };
 /** Packets are numbered cyclically from 1 to this value. The number has three bits. */
 const NUMBERS = 7;
 
@@ -21,7 +22,7 @@ export class Retransmission {
   dueMs = Number.POSITIVE_INFINITY;
   #number = 0;
   #last: Uint8Array | undefined;
-  #timeoutMs = FIRST_TIMEOUT_MS;
+  #transmissions = 0;
   /** True while we send our turn's messages over streams, and no answer has come. */
   #isStreaming = false;
   /** The number of the other side's last packet, 0 = none; undefined before its first message. */
@@ -40,8 +41,8 @@ export class Retransmission {
   sentPacket(nowMs: number, packet: Uint8Array): void {
     this.#isStreaming = false;
     this.#last = packet;
-    this.#timeoutMs = FIRST_TIMEOUT_MS;
-    this.dueMs = nowMs + FIRST_TIMEOUT_MS;
+    this.#transmissions = 1;
+    this.dueMs = nowMs + TIMEOUT.firstMs;
   }
 
   beginStreams(): void {
@@ -57,10 +58,9 @@ export class Retransmission {
   }
 
   /** Returns the packet that is to be sent again now, if any. */
-  poll(nowMs: number): Uint8Array | undefined {
+  poll(nowMs: number, random: () => number): Uint8Array | undefined {
     if (nowMs < this.dueMs) return undefined;
-    this.#timeoutMs *= 2;
-    this.dueMs = nowMs + this.#timeoutMs;
+    this.dueMs = nowMs + backoffMs(TIMEOUT, ++this.#transmissions, random());
     return this.#last;
   }
 

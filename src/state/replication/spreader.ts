@@ -176,6 +176,13 @@ export class Spreader {
     }
   }
 
+  /** Sends the waiting records without the usual pause, because the replica is about to end. */
+  flush(nowMs: number): void {
+    this.#onceMs = nowMs;
+    this.#gossipMs = nowMs;
+    this.tick(nowMs);
+  }
+
   /** When tick() is due. */
   get dueMs(): number {
     const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;

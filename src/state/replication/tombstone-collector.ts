@@ -5,7 +5,7 @@ import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
-import type { Peer } from './peers.ts';
+import { isReachable, type Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */
@@ -86,9 +86,14 @@ export class TombstoneCollector {
   }
 
   /** Notes a change of a peer. `hadMap` is true when it shared the map before. */
-  notePeer(nowMs: number, { name, isLive, hasLeft }: Peer, hadMap: boolean): void {
-    if (isLive || hasLeft) this.#failedMs.delete(name);
-    else if (hadMap) this.#failedMs.set(name, nowMs);
+  notePeer(nowMs: number, peer: Peer, hadMap: boolean): void {
+    if (isReachable(peer) || peer.hasLeft) this.#failedMs.delete(peer.name);
+    else if (hadMap) this.#failedMs.set(peer.name, nowMs);
+  }
+
+  /** True while a member that had the map has failed or is cut off, and may still return. */
+  get awaitsReturn(): boolean {
+    return this.#failedMs.size > 0;
   }
 
   /** Call this when our time has jumped, because a young tombstone may then look old. */

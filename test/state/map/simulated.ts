@@ -1,5 +1,5 @@
 // Maps on a small simulated cluster.
-import type { Simulation, SimulationOptions } from '../../../src/sim/index.ts';
+import { Simulation, type SimulationOptions } from '../../../src/sim/index.ts';
 import type { MapOptions } from '../../../src/state/map-options.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
 import { textOf } from '../../../src/util/bytes.ts';
@@ -23,3 +23,22 @@ export function untilSame(simulation: Simulation, maps: readonly ReplicatedMap[]
 }
 
 export const text = (value: Uint8Array | undefined): string | undefined => value && textOf(value);
+
+export const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
+
+/** Simulated programs. A name such as `rome-0` has a zone. `warnings` collects the codes that concern maps. */
+export async function programs(names: readonly string[]) {
+  const sim = new Simulation({ seed: 1, history: 0 });
+  const warnings: string[] = [];
+  const note = ({ code = '' }) => /MAP|OLD/.test(code) && warnings.push(code);
+  const start = async (name: string) => {
+    const [seed] = sim.up;
+    sim.addNode(name, { zone: /^(.*)-/.exec(name)?.[1] }).logger = { debug() {}, info() {}, warn: note, error: note };
+    if (seed) await sim.cluster(name).join([seed.name]);
+    return sim.cluster(name);
+  };
+  const clusters = [];
+  for (const name of names) clusters.push(await start(name));
+  await sim.runAsync(2000);
+  return { sim, clusters, warnings, start };
+}

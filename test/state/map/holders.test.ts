@@ -1,0 +1,66 @@
+// @module-tag slow
+// Leaves and operators use maps that their member does not hold.
+import { expect, it } from 'vitest';
+import { encodeMixed, parseMixed } from '../../../src/cluster/leaf/request.ts';
+import { askCore, readThrough } from '../../../src/sim/soak/leaf-reader.ts';
+import { checkIdleAsync } from '../../../src/sim/trial/idle.ts';
+import { bytesOf } from '../../../src/util/bytes.ts';
+import { programs, range, text } from './simulated.ts';
+
+const read = async (cluster, map, key) => text(parseMixed(await cluster.requestMap({ do: 'get', map, key })).bytes);
+
+// Guarantee map-20
+it('reads in two zones get the local map of their own zone, and change neither', async () => {
+  const { sim, clusters } = await programs(['rome-0', 'oslo-0', 'rome-1', 'oslo-1', 'bern-0']);
+  const maps = clusters.slice(0, 2).map((cluster) => cluster.map('local', { isLocal: true }));
+  maps[0].set('db', 'rome');
+  maps[1].set('db', 'oslo');
+  const readers = clusters.slice(2);
+  const values = await Promise.all(readers.map((cluster) => read(cluster, 'local', 'db').catch(({ code }) => code)));
+  expect(values).toEqual(['rome', 'oslo', 'ERR_MAP_UNAVAILABLE']);
+  await sim.runAsync(30_000);
+  expect(maps.map((map) => [text(map.get('db')), ...map.peers])).toEqual([['rome'], ['oslo']]);
+  expect(readers.flatMap((cluster) => cluster.mapNames())).toEqual([]);
+});
+
+it('a map with a secret is read, the cluster is idle afterwards, and the secret stays with its program', async () => {
+  const { sim, clusters } = await programs(['a', 'b']);
+  clusters[0].map('m', { secret: 's' }).set('k', 'v');
+  expect(await read(clusters[1], 'm', 'k')).toBe('v');
+  await expect(clusters[1].requestMap({ do: 'options', map: 'm' })).rejects.toThrow('has a secret');
+  await checkIdleAsync(sim, { messages: 0 });
+});
+
+it("a leaf writes and reads 40 maps of each member, within the holder's limits", async () => {
+  const { sim, clusters } = await programs(['a', 'b']);
+  const names = range(80).map((i) => clusters[i % 2].map(`m${i}`, { limits: { valueBytes: 3 } }).name);
+  const leaf = sim.addLeaf('leaf', ['a']);
+  const write = (map, value) => sim.untilAsync(askCore(leaf, { do: 'set', map, key: 'k' }, bytesOf(value)), 10_000);
+  for (const name of names) {
+    await write(name, name);
+    expect(await sim.untilAsync(readThrough(leaf, name, 'k'), 10_000)).toBe(name);
+  }
+  for (const name of ['m0', 'm1']) await expect(write(name, 'long')).rejects.toThrow('ERR_MAP_LIMIT');
+});
+
+it('a read passes over a holder that is blocked, and a write is not made twice', async () => {
+  const { sim, clusters } = await programs(['a', 'b', 'c']);
+  const maps = clusters.slice(0, 2).map((cluster) => cluster.map('m'));
+  maps[0].set('k', 'v');
+  await sim.runAsync(15_000);
+  await read(clusters[2], 'm', 'k');
+  sim.block('a', 20_000);
+  expect(await sim.untilAsync(read(clusters[2], 'm', 'k'), 2500)).toBe('v');
+  const write = clusters[2].requestMap({ do: 'set', map: 'm', key: 'k' }, bytesOf('new'));
+  await expect(write).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  expect(maps[1].stats.written).toBe(0);
+});
+
+it('a malformed request is refused whole', async () => {
+  const { sim, clusters } = await programs(['a', 'b']);
+  const map = clusters[0].map('m');
+  const heads = [null, {}, { id: 1 }, { id: 1, request: { do: 'set', map: 'm', key: 7 } }];
+  const bodies = [Uint8Array.of(1), ...heads.map((head) => encodeMixed(head))];
+  expect(bodies.map((body) => sim.node('a').maps.driver.onRemote('b', body))).toEqual(Array(5).fill(false));
+  expect(map.size).toBe(0);
+});
