@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -161,7 +161,7 @@ actors: build ## Durable actors beside plain UPDATEs, and a million keys (2 minu
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/actors.ts $(ARGS)
 
-alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, after a crash (2 minutes)
+alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, after a crash or a switchover (3 minutes)
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
@@ -179,6 +179,12 @@ changes: build ## Packets and time for each kind of change, simulated (10 minute
 
 maps: build ## Maps in use, simulated: size after a week, time of a write, steady writers (8 minutes; ARGS="--days 1")
 	@$(NODE_TS) --expose-gc bench/state/over-time.ts $(ARGS)
+
+many-maps: build ## Two members with 10 to 1,000 maps: CPU and memory to replicate them, CPU per write (4 minutes)
+	@$(NODE_TS) --expose-gc bench/state/many-maps.ts
+
+shards-day: build ## A simulated day of actors with deploys; fails when the heap or the traffic grows (2 minutes)
+	@$(NODE_TS) --expose-gc bench/shards-day.ts
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)

@@ -13,12 +13,17 @@ import {
   postgresStore,
 } from 'hearsay/actors';
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
-import { startPostgres } from '../scripts/postgres.ts';
+import { type PostgresServer, startPostgres } from '../scripts/postgres.ts';
+import { startProxy } from '../scripts/postgres-proxy.ts';
 import { median } from './statistics.ts';
 
 const SINGLES = 300;
 const SINGLE_PAUSE_MS = 50;
 const BURST = 10_000;
+/** A burst whose handlers each make a query on the store's pool. */
+const QUERYING = { alarms: 4000, queryMs: 50 };
+const SWITCHOVER_MS = 4000;
+const CALL_PAUSE_MS = 50;
 const PENDING = 1_000_000;
 const ROUNDS = 3;
 /** Time to set the alarms of a round before the first is due. It is above what a host keeps in memory. */
@@ -30,6 +35,9 @@ const methods = {
   set(this: AlarmContext, _: object, at: number): void {
     this.setAlarm(at);
   },
+  touch(state: { lateMs: number }): void {
+    state.lateMs = 0;
+  },
   lateness: ({ lateMs }: { lateMs: number }): number => lateMs,
 };
 type Timers = Actors<typeof methods>;
@@ -39,14 +47,15 @@ const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
 const count = (value: number): string => Math.round(value).toLocaleString('en');
 
 /** Each actor is loaded for its alarm, as one that has been idle is. */
-async function host(cluster: Cluster, pool: PostgresPool): Promise<Timers> {
-  const timers = actors(cluster, 'timers', {
+async function host(cluster: Cluster, pool: PostgresPool, name = 'timers', effect?: () => unknown): Promise<Timers> {
+  const timers = actors(cluster, name, {
     store: postgresStore(pool),
     idleMs: 1000,
     init: () => ({ lateMs: -1 }),
     methods,
     alarm(state, { at }: AlarmRun) {
       state.lateMs = Date.now() - at;
+      return effect?.();
     },
   });
   await timers.shards.ready();
@@ -109,6 +118,56 @@ async function failover(timers: Timers, pool: PostgresPool, args: string[], sign
   return Math.max(...lateness);
 }
 
+/** Calls a new actor every CALL_PAUSE_MS while `during` runs. Returns when each call ended, and whether it worked. */
+async function callsDuring(timers: Timers, during: () => Promise<unknown>): Promise<{ at: number; isOk: boolean }[]> {
+  const calls: Promise<{ at: number; isOk: boolean }>[] = [];
+  const ended = (isOk: boolean) => () => ({ at: Date.now(), isOk });
+  const call = () => calls.push(timers.get(`call-${Date.now()}`).touch().then(ended(true), ended(false)));
+  const timer = setInterval(call, CALL_PAUSE_MS);
+  await during().finally(() => clearInterval(timer));
+  return Promise.all(calls);
+}
+
+/** What a burst of handlers that use the store's pool does to the calls of other actors. */
+async function crowded(cluster: Cluster, timers: Timers, pool: PostgresPool): Promise<string> {
+  let effects = 0;
+  const querying = await host(cluster, pool, 'querying', () => {
+    effects++;
+    return pool.query('SELECT pg_sleep($1)', [QUERYING.queryMs / 1000]);
+  });
+  let calls: { isOk: boolean }[] = [];
+  await runAlarms(querying, Array(QUERYING.alarms).fill(0), async () => {
+    calls = await callsDuring(timers, () => untilAllHaveRun(pool));
+  });
+  await querying.shards.drain();
+  return `${calls.filter(({ isOk }) => !isOk).length} of ${calls.length} / ${effects - QUERYING.alarms}`;
+}
+
+/** The time from the end of a switchover until calls work, and none fails any more. */
+async function switchover(cluster: Cluster, server: PostgresServer): Promise<number> {
+  const [standby, proxy] = [await server.addStandby(), await startProxy(server.url)];
+  const pool = new Pool({ connectionString: proxy.url, application_name: 'switched' }).on('error', () => {});
+  try {
+    const timers = await host(cluster, pool, 'switched');
+    let endAt = 0;
+    const calls = await callsDuring(timers, async () => {
+      proxy.target = standby.url;
+      await server.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'switched'`);
+      await sleep(SWITCHOVER_MS);
+      proxy.target = server.url;
+      endAt = Date.now();
+      await sleep(IDLE_MS);
+    });
+    await timers.shards.drain();
+    const failedAt = Math.max(endAt, ...calls.flatMap(({ at, isOk }) => (isOk ? [] : at)));
+    return Math.min(...calls.flatMap(({ at, isOk }) => (isOk && at >= failedAt ? at : []))) - endAt;
+  } finally {
+    await pool.end();
+    proxy.close();
+    await standby.remove();
+  }
+}
+
 /** The growth of the heap in MB, and the queries per second, of an idle host once its set has many alarms. */
 async function pending(pool: PostgresPool & { on(event: 'acquire', listener: () => void): void }): Promise<number[]> {
   const heap = (): number => {
@@ -118,7 +177,10 @@ async function pending(pool: PostgresPool & { on(event: 'acquire', listener: () 
   await sleep(2000);
   const before = heap();
   await pool.query(
-    `INSERT INTO hearsay_actor_alarms_v1
+    `WITH states AS (
+       INSERT INTO hearsay_actor_states_v1
+       SELECT 'timers', sha256(to_json(i::text)::text::bytea), to_json(i::text), 1, '{}' FROM generate_series(1, $1) AS i)
+     INSERT INTO hearsay_actor_alarms_v1
      SELECT 'timers', sha256(to_json(i::text)::text::bytea), to_json(i::text), i % 256, at, 0, at
      FROM generate_series(1, $1) AS i, LATERAL (SELECT $2::bigint + 100 * i AS at) AS time`,
     [PENDING, Date.now() + 3_600_000],
@@ -144,6 +206,8 @@ async function main(): Promise<void> {
     const args = [cluster.self.address, server.url];
     const [p50 = 0, p99 = 0] = await single(timers);
     const burstMs = median(await rounds(() => burst(timers, pool)));
+    const crowding = await crowded(cluster, timers, pool);
+    const switchoverMs = await switchover(cluster, server);
     const crashMs = Math.max(...(await rounds(() => failover(timers, pool, args, 'SIGKILL'))));
     const silenceMs = Math.max(...(await rounds(() => failover(timers, pool, args, 'SIGSTOP'))));
     const [heapMb = 0, queries = 0] = await pending(pool);
@@ -152,6 +216,8 @@ async function main(): Promise<void> {
       '|---|--:|',
       `| lateness of a single alarm, p50 / p99 of ${SINGLES} | ${count(p50)} / ${count(p99)} ms |`,
       `| ${count(BURST)} that are due at once, until all have committed | ${count(burstMs)} ms |`,
+      `| other calls that fail / handlers that repeat, when ${count(QUERYING.alarms)} each make a query of ${QUERYING.queryMs} ms on the same pool | ${crowding} |`,
+      `| until calls work again, after ${SWITCHOVER_MS / 1000} s on a read-only server | ${count(switchoverMs)} ms |`,
       `| lateness when the host gets \`kill -9\` | ${count(crashMs)} ms |`,
       `| lateness when the host falls silent | ${count(silenceMs)} ms |`,
       `| growth of the heap with ${count(PENDING)} pending, none due within an hour | ${heapMb.toFixed(1)} MB |`,

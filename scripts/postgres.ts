@@ -16,6 +16,10 @@ export interface PostgresServer {
   /** An immediate shutdown, after which the next start recovers from the log as after a crash. */
   crash(): Promise<void>;
   remove(): Promise<void>;
+  /** Starts a streaming standby of this server. It is synchronous once `synchronous_standby_names` says so. */
+  addStandby(host?: PostgresHost): Promise<PostgresServer>;
+  /** Runs one statement with psql, and returns its output. */
+  sql(text: string): Promise<string>;
 }
 
 /** A network namespace, in which processes start as root. */
@@ -28,35 +32,41 @@ export function postgresProgram(name: string): string {
   return join(VERSIONS, String(Math.max(...readdirSync(VERSIONS).map(Number))), 'bin', name);
 }
 
-export async function startPostgres(host?: PostgresHost): Promise<PostgresServer> {
+/** With `primaryUrl`, the server is a standby of that one. */
+export async function startPostgres(host?: PostgresHost, primaryUrl?: string): Promise<PostgresServer> {
   const folder = mkdtempSync(join(tmpdir(), 'hearsay-postgres-'));
   // The server refuses to run as root.
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']));
   const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : undefined;
   if (user) chownSync(folder, user.uid, user.gid);
   const options = { ...user, cwd: folder, env: { LC_ALL: 'C' } };
-  execFileSync(
-    postgresProgram('initdb'),
-    ['-D', 'data', '-U', 'test', '-A', 'trust', '-E', 'UTF8', '--no-sync'],
-    options,
-  );
-  if (host) appendFileSync(join(folder, 'data/pg_hba.conf'), 'host all all samenet trust\n');
   const [ip, port] = [host?.ip ?? '127.0.0.1', await freePort()];
-  const program = postgresProgram('postgres');
   const args = ['-D', 'data', '-h', ip, '-p', `${port}`, '-k', ''];
   const asUser = user
     ? ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups']
     : ['unshare', '--user', '--map-user=1', '--map-group=1'];
+  const launch = async (name: string, ...rest: string[]): Promise<ChildProcess> =>
+    host
+      ? host.spawn(['env', `--chdir=${folder}`, 'LC_ALL=C', ...asUser, postgresProgram(name), ...rest])
+      : spawn(postgresProgram(name), rest, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+  if (primaryUrl)
+    await outputOf(await launch('pg_basebackup', '-d', primaryUrl, '-D', 'data', '-R', '-c', 'fast', '--no-sync'));
+  else {
+    const flags = ['-D', 'data', '-U', 'test', '-A', 'trust', '-E', 'UTF8', '--no-sync'];
+    execFileSync(postgresProgram('initdb'), flags, options);
+    const rules = 'host all all samenet trust\nhost replication all samenet trust\n';
+    if (host) appendFileSync(join(folder, 'data/pg_hba.conf'), rules);
+  }
   let child: ChildProcess | undefined;
   process.once('exit', () => child?.kill('SIGQUIT'));
   const server: PostgresServer = {
     url: `postgres://test@${ip}:${port}/postgres`,
     async start() {
-      child = host
-        ? await host.spawn(['env', `--chdir=${folder}`, 'LC_ALL=C', ...asUser, program, ...args])
-        : spawn(program, args, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
+      child = await launch('postgres', ...args);
       await untilReady(child);
     },
+    addStandby: (other) => startPostgres(other, server.url),
+    sql: async (text) => outputOf(await launch('psql', '-XqAt', '-c', text, server.url)),
     async crash() {
       if (child?.kill('SIGQUIT')) await once(child, 'exit');
     },
@@ -75,7 +85,16 @@ function untilReady(server: ChildProcess): Promise<void> {
     server.once('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)));
     server.stderr?.on('data', (text) => {
       log = log.slice(-2000) + text;
-      if (log.includes('ready to accept connections')) resolve();
+      if (/ready to accept (read.only )?connections/.test(log)) resolve();
     });
   });
+}
+
+async function outputOf(program: ChildProcess): Promise<string> {
+  const chunks: Buffer[] = [];
+  for (const stream of [program.stdout, program.stderr]) stream?.on('data', (chunk) => chunks.push(chunk));
+  const [code] = await once(program, 'close');
+  const output = Buffer.concat(chunks).toString().trim();
+  if (code !== 0) throw new Error(`a program of PostgreSQL has failed: ${output}`);
+  return output;
 }

@@ -1,10 +1,8 @@
-import type { ShardClock } from '../index.ts';
 import { REDIRECT } from '../util/actor-hooks.ts';
+import { AlarmAttempt, type AlarmHost } from './alarms/attempt.ts';
 import type { ShardAlarms } from './alarms/shard-alarms.ts';
 import { isCallRefused } from './call-refused.ts';
-import type { Deadline } from './deadline.ts';
-import { type Effect, invoke, invokeAlarm } from './invoke.ts';
-import type { MethodHost } from './method-context.ts';
+import { type Effect, invoke } from './invoke.ts';
 import { Run } from './run.ts';
 import type { States } from './states.ts';
 import { SEND_WITHIN } from './store.ts';
@@ -20,10 +18,7 @@ import { ALARM, encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request }
 const ALARM_GRACE_MS = 500;
 
 /** The dependencies that all ActorShards of one host share. */
-export interface ActorHost extends MethodHost {
-  readonly clock: ShardClock;
-  /** Enforces the timeout of method calls. */
-  readonly deadline: Deadline;
+export interface ActorHost extends AlarmHost {
   /** Returns a cluster-wide unique id for one execution of a method. */
   nextRun(): string;
 }
@@ -40,8 +35,8 @@ interface Mailbox {
   readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
   /** The answer of the latest call that has succeeded. */
   answer: string | undefined;
-  /** Set while an alarm's handler is running for this key. Calling it aborts the handler and discards its changes. */
-  interrupt?: (() => void) | undefined;
+  /** Set while `run` is that of an alarm. */
+  attempt?: AlarmAttempt | undefined;
 }
 
 /**
@@ -86,11 +81,12 @@ export class ActorShard {
   release(): void {
     for (const mailbox of this.#mailboxes.values()) {
       refuseWaiting(mailbox, MOVED);
-      // Read `mailbox.interrupt` when the timer fires, not now. It is not set yet if the alarm's run is still loading
-      // its state.
+      // Read `mailbox.attempt` when the timer fires, not now. It is not set yet if the run has only just got its turn.
       const { run } = mailbox;
-      if (run && this.#alarms && !this.#isClosed)
-        this.#host.clock.after(ALARM_GRACE_MS, () => mailbox.run === run && mailbox.interrupt?.());
+      if (!run || !this.#alarms || this.#isClosed) continue;
+      this.#host.clock.after(ALARM_GRACE_MS, () => {
+        if (mailbox.run === run) mailbox.attempt?.interrupt(new Error('the shard of the actor is moving'));
+      });
     }
   }
 
@@ -98,7 +94,11 @@ export class ActorShard {
     this.#isClosed = true;
     this.release();
     this.states.close();
-    for (const { run } of this.#mailboxes.values()) run?.abort(new Error('the shard of the actor has closed'));
+    for (const { run, attempt } of this.#mailboxes.values()) {
+      const reason = new Error('the shard of the actor has closed');
+      run?.abort(reason);
+      attempt?.interrupt(reason);
+    }
   }
 
   #refusalOf({ size, run }: Mailbox, key: string, request: Request): Refusal | undefined {
@@ -142,6 +142,8 @@ export class ActorShard {
       }
     }
     mailbox.run = run;
+    const invocation = { host, key, request, run };
+    if (isAlarm) mailbox.attempt = new AlarmAttempt(invocation);
     let outcome: Effect | { readonly error: unknown };
     let hasAlarmChanged = false;
     try {
@@ -151,10 +153,8 @@ export class ActorShard {
       const stored = reading instanceof Promise ? await reading : reading;
       if (this.#isClosed) throw MOVED;
       run.session = session;
-      const running = (isAlarm ? invokeAlarm : invoke)({ host, key, request, run }, stored);
-      outcome = running instanceof Promise ? await (isAlarm ? interruptible(mailbox, run, running) : running) : running;
-      // The shard has closed and aborted the handler, so do not count this as a failure of the handler.
-      if (outcome.failure && this.#isClosed) throw MOVED;
+      const running = mailbox.attempt?.run(session, stored) ?? invoke(invocation, stored);
+      outcome = running instanceof Promise ? await running : running;
       // Write if the state has changed. Also write if an alarm has fired for an actor that does not exist, because that
       // write deletes the orphaned alarm. Such an alarm is left behind when a host without alarm support deletes an
       // actor.
@@ -167,6 +167,7 @@ export class ActorShard {
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
+    if (isAlarm) this.#alarms?.onAttempted(key, 'error' in outcome || outcome.failure !== undefined);
     passTurn(mailbox);
     try {
       // Wait for the store's confirmation even if the method has thrown, because its exception may depend on stale
@@ -179,7 +180,7 @@ export class ActorShard {
     run.release();
     this.#leave(mailbox, key);
     if ('error' in outcome) return answerOf(outcome.error);
-    if (isAlarm) this.#alarms?.onRun(key, outcome, hasAlarmChanged);
+    if (isAlarm) this.#alarms?.onRun(key, outcome);
     else if (hasAlarmChanged) this.#alarms?.plan(key, outcome.state?.alarm?.dueAt);
     mailbox.answer = outcome.answer;
     return outcome.answer;
@@ -197,22 +198,8 @@ function answerOf(error: unknown): Answer {
   throw error;
 }
 
-/**
- * Settles like `handler`, unless `mailbox.interrupt` is called first. In that case it rejects with MOVED and aborts the
- * run.
- */
-function interruptible(mailbox: Mailbox, run: Run, handler: Promise<Effect>): Promise<Effect> {
-  return new Promise((resolve, reject) => {
-    mailbox.interrupt = () => {
-      reject(MOVED);
-      run.abort(new Error('the shard of the actor is moving'));
-    };
-    handler.then(resolve, reject);
-  });
-}
-
 function passTurn(mailbox: Mailbox): void {
-  mailbox.interrupt = undefined;
+  mailbox.attempt = undefined;
   const next = mailbox.waiting.shift();
   mailbox.run = next?.run;
   next?.wake();

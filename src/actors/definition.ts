@@ -7,6 +7,7 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 
 const MAILBOX = 1024;
 const COUNT = 256;
+const ALARM_CONCURRENCY = 64;
 const STORED_IDLE_MS = 300_000;
 /**
  * The default `takeoverMs` for actors without a store. Their state is lost when another host takes over, so the wait
@@ -19,7 +20,7 @@ export const RESERVED_METHODS: readonly string[] = ['then', 'toJSON'];
 
 const FORMS = {
   ...{ init: AS_IS, methods: AS_IS, alarm: AS_IS, store: AS_IS, migrate: AS_IS, onLoss: AS_IS },
-  ...{ version: NUMBER, mailbox: NUMBER, count: NUMBER, quorum: NUMBER },
+  ...{ version: NUMBER, mailbox: NUMBER, count: NUMBER, quorum: NUMBER, alarmConcurrency: NUMBER },
   ...{ idleMs: MS, timeoutMs: MS, takeoverMs: MS, minUptimeMs: MS },
 };
 
@@ -35,6 +36,7 @@ export interface Definition {
   readonly alarm: Method | undefined;
   /** The reason why these actors cannot have alarms, if there is one. */
   readonly alarmProblem: string | undefined;
+  readonly alarmConcurrency: number;
   readonly store: ActorStore | undefined;
   readonly version: number;
   readonly migrate: ((state: unknown, version: number) => unknown) | undefined;
@@ -52,6 +54,7 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
   const { init, alarm, store, migrate, onLoss, ...options } = converted(given, FORMS);
   const { version = 1, mailbox = MAILBOX, timeoutMs = TIMEOUT_MS, idleMs = store ? STORED_IDLE_MS : 0 } = options;
   const { count = COUNT, quorum, minUptimeMs, takeoverMs = store ? undefined : MEMORY_TAKEOVER_MS } = options;
+  const { alarmConcurrency = ALARM_CONCURRENCY } = options;
   const methods = new Map(Object.entries(Object(options.methods)) as [string, Method][]);
   const problems = unknownKeys('', { ...given }, Object.keys(FORMS));
   const expect = (isValid: boolean, field: string, expected: string): void => {
@@ -67,12 +70,12 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
     expect(callback === undefined || typeof callback === 'function', field, 'a function');
   const isStore = [store?.acquire, store?.load, store?.commit].every((operation) => typeof operation === 'function');
   expect(store === undefined || isStore, 'store', 'a store, such as postgresStore(pool)');
-  for (const [field, value] of Object.entries({ version, mailbox, timeoutMs }))
+  for (const [field, value] of Object.entries({ version, mailbox, timeoutMs, alarmConcurrency }))
     expect(isIntegerWithin(value, 1, INT32_MAX), field, `a whole number from 1 to ${INT32_MAX}`);
   expect(isIntegerWithin(idleMs, 0, INT32_MAX), 'idleMs', `a whole number from 0 to ${INT32_MAX}`);
   if (problems.length > 0) throw invalidArgument(`actors: ${problems.join('; ')}`);
   const placement = { count, quorum, takeoverMs, minUptimeMs } as Definition['placement'];
-  const alarms = { alarm: alarm as Method | undefined, alarmProblem: alarmProblemOf(alarm, store) };
+  const alarms = { alarm: alarm as Method | undefined, alarmProblem: alarmProblemOf(alarm, store), alarmConcurrency };
   return { name, init, methods, ...alarms, store, version, migrate, onLoss, idleMs, timeoutMs, mailbox, placement };
 }
 

@@ -9,18 +9,17 @@ import type { Run } from './run.ts';
 import type { StoredActor } from './store.ts';
 import { ACTOR_BYTES_MAX, ALARM, encodeResult, Refusal, type Request } from './wire.ts';
 
-/** A failed alarm runs again after RETRY_MIN_MS. The pause doubles with each failure, up to RETRY_MAX_MS. */
-const RETRY_MIN_MS = 1000;
-const RETRY_MAX_MS = 300_000;
-const NO_RESULT = encodeResult(undefined);
+export const NO_RESULT = encodeResult(undefined);
 
 export interface Effect {
   /** The encoded result. */
   readonly answer: string;
   /** The state after the run. It is the same object as before the run when nothing has changed. */
   readonly state: StoredActor | undefined;
-  /** The exception of an alarm's handler. */
-  readonly failure?: { readonly error: unknown };
+  /** Why an alarm was postponed. */
+  readonly failure?: { readonly error: unknown; readonly attempt: number };
+  /** True when an alarm's handler has run to its end. */
+  readonly isHandled?: boolean;
 }
 
 export interface Invocation {
@@ -37,24 +36,8 @@ export function invoke(invocation: Invocation, stored: StoredActor | undefined):
   return apply(invocation, host.definition.methods.get(request.method) as Method, request.args, stored);
 }
 
-/** Runs the handler if the alarm is due. If the handler fails, the returned Effect postpones the alarm for a retry. */
-export async function invokeAlarm(invocation: Invocation, stored: StoredActor | undefined): Promise<Effect> {
-  const { host } = invocation;
-  if (!stored?.alarm || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
-  const { at, failures } = stored.alarm;
-  try {
-    return await apply(invocation, host.definition.alarm as Method, [{ at, attempt: failures + 1 }], stored);
-  } catch (error) {
-    const dueAt = host.wallMs() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures);
-    return {
-      answer: NO_RESULT,
-      state: { ...stored, alarm: { at, failures: failures + 1, dueAt } },
-      failure: { error },
-    };
-  }
-}
-
-function apply(
+/** Runs a method, or the handler of an alarm. */
+export function apply(
   { host, key, request, run }: Invocation,
   method: Method,
   args: readonly unknown[],
@@ -81,14 +64,21 @@ function apply(
 }
 
 /** Returns the actor's state as JSON in this host's `version`. Creates a missing state, and migrates an older one. */
-function currentJson({ init, migrate, version }: Definition, key: string, stored: StoredActor | undefined): string {
+function currentJson(definition: Definition, key: string, stored: StoredActor | undefined): string {
+  const { init, migrate, version } = definition;
   if (!stored) return objectJson(init(key), 'init()');
   if (stored.version === version) return stored.json;
-  if (stored.version < version && migrate)
-    return objectJson(migrate(JSON.parse(stored.json), stored.version), 'migrate()');
+  const refusal = versionRefusal(definition, stored);
+  if (refusal) throw refusal;
+  return objectJson(migrate?.(JSON.parse(stored.json), stored.version), 'migrate()');
+}
+
+/** The refusal of a state that this host cannot read; undefined when it can. */
+export function versionRefusal({ migrate, version }: Definition, stored: StoredActor): Refusal | undefined {
+  if (stored.version === version || (stored.version < version && migrate)) return undefined;
   const lack = stored.version < version ? ' and no `migrate`' : '';
   const problem = `its state has version ${stored.version}, and the owner has version ${version}${lack}`;
-  throw new Refusal('ERR_STATE_VERSION', `the call did not run: ${problem}`);
+  return new Refusal('ERR_STATE_VERSION', `the call did not run: ${problem}`);
 }
 
 /**

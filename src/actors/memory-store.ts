@@ -36,7 +36,7 @@ export function memoryStore({ around = (_, run) => run() }: MemoryStoreOptions =
     if (table?.tokens.get(shard) !== token) return undefined;
     for (const [key, state] of changes) {
       if (state) table.states.set(key, { version: state.version, json: state.json });
-      else table.states.delete(key);
+      else for (const rows of [table.states, table.alarms]) rows.delete(key);
     }
     return table;
   };

@@ -1,10 +1,12 @@
 import type { ShardClock } from '../index.ts';
 import type { StorePort } from '../util/actor-hooks.ts';
+import { backoffMs } from '../util/backoff.ts';
 import { errorMessage } from '../util/error-message.ts';
 
 /** A host whose probes have failed for this long gives its shards up, ms. */
 const FAILING_MS = 1000;
-const PROBE_PAUSE_MS = 250;
+/** The time between the starts of two probes. */
+const PROBE_INTERVAL = { firstMs: 250, maxMs: 1000 };
 /**
  * A host may take over shards only within this time after a successful probe of the store, ms.
  *
@@ -47,7 +49,9 @@ export class StoreHealth {
   }
 
   async #probeUntilWorking(onOutcome: (hasWorked: boolean) => void): Promise<void> {
-    for (const beganMs = this.#clock.now(); ; await this.#port.pause(PROBE_PAUSE_MS)) {
+    const beganMs = this.#clock.now();
+    for (let failures = 1; ; failures++) {
+      const triedMs = this.#clock.now();
       try {
         await this.#operation();
         break;
@@ -55,6 +59,10 @@ export class StoreHealth {
         onOutcome(false);
         if (this.#clock.now() - beganMs >= FAILING_MS) this.#port.setError(errorMessage(error));
       }
+      const nextMs = triedMs + backoffMs(PROBE_INTERVAL, failures, this.#port.random());
+      // The backoff must not delay the probe that decides whether this host gives its shards up.
+      const dueMs = triedMs < beganMs + FAILING_MS ? Math.min(nextMs, beganMs + FAILING_MS) : nextMs;
+      await this.#port.pause(Math.max(1, Math.ceil(dueMs - this.#clock.now())));
     }
     this.#firstProbe = undefined;
     this.#workedMs = this.#clock.now();

@@ -73,7 +73,7 @@ export interface NextAlarm extends Pick<StoredAlarm, 'dueAt'> {
 
 /**
  * A store that keeps alarms too. Hosts with an `alarm` handler call this interface's operations in place of load() and
- * commit(). The plain load() and commit() must leave alarms as they are.
+ * commit(). The plain commit() should delete the alarm of a key that it deletes, and must leave all others as they are.
  */
 export interface AlarmStore extends ActorStore {
   /** As load(), with the alarm. */

@@ -41,7 +41,7 @@ export interface AlarmContext extends ActorContext {
 export interface AlarmRun {
   /** The time that the alarm was set to, ms since 1970. */
   readonly at: number;
-  /** The number of this attempt: 1, plus the handler's failures so far. A run that a crash cut short is not counted. */
+  /** The number of this attempt: 1, plus the handler's failures so far. With a store, a crash counts as a failure. */
   readonly attempt: number;
 }
 
@@ -105,9 +105,12 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
   readonly methods: Methods & ActorMethods<State> & ThisType<AlarmContext>;
   /**
    * Runs like a method when the actor's alarm is due, and clears the alarm unless the handler sets a new one. If the
-   * handler throws, it changes nothing and runs again after 1 s. That pause doubles with each failure, up to 5 minutes.
+   * handler throws, it changes nothing and runs again after about 1 s. That pause doubles with each failure, up to 5
+   * minutes.
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
+  /** Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. Default 64. */
+  readonly alarmConcurrency?: number | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
   readonly store?: ActorStore | AlarmStore | undefined;
   /** The version of the state's format, from 1. State of a higher version is refused. Default 1. */

@@ -384,6 +384,7 @@ export class LeafEngine {
     if (core === undefined) return false;
     const link = new CoreLink(nowMs, from, core, message, {
       timeout: this.#timeout,
+      random: () => this.#port.random(),
       send: (to, body) => this.#send(to, body),
       take: (now, by, frame) => this.#take(now, by, frame),
     });

@@ -30,6 +30,7 @@ const FRAME_BYTES_MAX = 17 * 1024 * 1024;
 
 export interface LinkPort {
   readonly timeout: RetransmitTimeout;
+  random(): number;
   send(to: Address, body: Uint8Array): void;
   take(nowMs: number, link: CoreLink, frame: Uint8Array): void;
 }
@@ -68,7 +69,11 @@ export class CoreLink {
     this.#heartbeatMs = nowMs;
     this.channel = new LeafChannel(
       this.session,
-      { send: (body) => port.send(address, body), take: (now, frame) => port.take(now, this, frame) },
+      {
+        random: () => port.random(),
+        send: (body) => port.send(address, body),
+        take: (now, frame) => port.take(now, this, frame),
+      },
       port.timeout,
       FRAME_BYTES_MAX,
     );

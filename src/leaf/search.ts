@@ -1,6 +1,7 @@
 import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from '../layers/leaves/message.ts';
 import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import { type Address, formatAddress, sameEndpoint } from '../util/address.ts';
+import { backoffMs } from '../util/backoff.ts';
 import { bytesOf } from '../util/bytes.ts';
 
 /** The minimum pause between two rounds of requests, ms. Each round asks twice as many core members as the last one. */
@@ -16,9 +17,8 @@ const ATTEMPTS = 3;
 const REPEAT_MS = 600;
 /** A core member that did not answer is skipped for this long, ms, unless the leaf has no core member at all. */
 const SILENT_MS = 60_000;
-/** The first and the longest backoff after no core member has answered, ms. It doubles each time. */
-const PAUSE_MS = 500;
-const PAUSE_MS_MAX = 8000;
+/** The pause after no core member has answered. */
+const PAUSE = { firstMs: 700, maxMs: 11_000 };
 
 interface Trial {
   readonly address: Address;
@@ -112,8 +112,7 @@ export class Search {
     for (const address of this.#left.splice(0, count)) this.#ask(nowMs, address);
     this.dueMs = nowMs + timeout.waitMs(ROUND_MS);
     if (this.#left.length > 0 || this.#trials.size > 0) return;
-    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** this.#failures++);
-    this.dueMs += pauseMs * (0.5 + this.#port.random());
+    this.dueMs += backoffMs(PAUSE, ++this.#failures, this.#port.random());
     this.#round = 0;
   }
 

@@ -1,5 +1,6 @@
 import { type Outcome, type Request, SERVICE } from '../calls/request.ts';
 import type { CallHooks } from '../util/actor-hooks.ts';
+import { backoffMs } from '../util/backoff.ts';
 import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
 import { LatencyRecorder } from '../util/latency.ts';
@@ -19,8 +20,7 @@ const CALL_COST_BYTES = 1024;
  * Further tries back off exponentially from PAUSE_MIN_MS to PAUSE_MAX_MS.
  */
 const QUICK_TRIES = 2;
-const PAUSE_MIN_MS = 5;
-const PAUSE_MAX_MS = 100;
+const PAUSE = { firstMs: 6, maxMs: 120 };
 /** Every nth try ignores the hints and goes to the host that should own the shard, in case the hints form a cycle. */
 const TARGET_TRY = 6;
 
@@ -193,7 +193,7 @@ export class Caller {
     if (call.isLate) this.#unavailable(call);
     else if (hint !== undefined && hint !== call.host && call.tries <= QUICK_TRIES) this.#try(call, hint);
     else {
-      const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** Math.max(0, call.tries - QUICK_TRIES - 1));
+      const pauseMs = backoffMs(PAUSE, call.tries - QUICK_TRIES, this.#context.prng.unit());
       call.cancelPause = this.#context.clock.after(pauseMs, () => this.#try(call, hint));
     }
   }

@@ -1,4 +1,5 @@
 import { QUORUM_LEASE_MS } from '../calls/lease-port.ts';
+import { backoffMs } from '../util/backoff.ts';
 import type { Context } from './context.ts';
 import { type Copies, Copy, RETRY_MS } from './copies.ts';
 import type { Discovery } from './discovery.ts';
@@ -19,9 +20,8 @@ const STABLE_MS = 1000;
  * claim, not only the first, so that the lease of a dead host expires before its shards are claimed.
  */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
-/** The range of the mean backoff before an incomplete claim is retried, ms. The mean doubles with each retry. */
-const BACKOFF_MIN_MS = 20;
-const BACKOFF_MAX_MS = 200;
+/** The pause before an incomplete claim is retried. */
+const RETRY = { firstMs: 30, maxMs: 270 };
 /**
  * A host's first claim waits until the other members have said whether they are hosts. After this long, a warning names
  * a member that has not, ms.
@@ -65,7 +65,7 @@ export class Claims {
   /**
    * When to retry the claim, and the current backoff. Both are ignored once the hosts have changed and `view` is stale.
    */
-  #retry: { readonly view: View; readonly atMs: number; readonly backoffMs: number } | undefined;
+  #retry: { readonly view: View; readonly atMs: number; readonly tries: number } | undefined;
 
   constructor(context: Context, copies: Copies, port: ClaimPort) {
     this.#context = context;
@@ -105,7 +105,7 @@ export class Claims {
     const { clock, hosts, prng } = this.#context;
     const { view } = hosts;
     const { takeover } = this;
-    const backoffMs = this.#retry?.view === view ? Math.min(BACKOFF_MAX_MS, 2 * this.#retry.backoffMs) : BACKOFF_MIN_MS;
+    const tries = this.#retry?.view === view ? this.#retry.tries + 1 : 1;
     this.#isRunning = true;
     for (const id of this.wanted) if (!takeover.awaits(id)) this.#claiming.add(id);
     const isDecided = this.#claiming.size === 0 || (await this.#claim(view));
@@ -114,8 +114,8 @@ export class Claims {
     // While we wait for a silent host's `takeoverMs` to expire, retry after the short backoff instead of RETRY_MS. That
     // host may turn out to have crashed, which ends the wait early.
     const isWaiting = takeover.untilMs > 0;
-    const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs / 2 + prng.below(backoffMs));
-    this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, backoffMs };
+    const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs(RETRY, tries, prng.unit()));
+    this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, tries };
   }
 
   /**
@@ -133,7 +133,7 @@ export class Claims {
     // The shards of a host that has gone silent may be claimed only after `takeoverMs`. If that wait is about to end
     // here (`untilMs`), delay the reply until then. That is quicker than making the claimant survey again.
     const { untilMs } = this.takeover;
-    const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
+    const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < RETRY.maxMs ? untilMs : 0) - clock.now();
     if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);
     this.#isReady ||= generation > 0 && digest === hosts.view.digest;
     const { takeover } = this;

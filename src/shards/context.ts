@@ -1,4 +1,5 @@
 import { type Failure, SERVICE } from '../calls/request.ts';
+import { Backoff, type BackoffPolicy } from '../util/backoff.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
@@ -101,6 +102,12 @@ export class Context {
   /** Sleeps for `ms`. Resolves early if the cluster stops. */
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => this.after(ms, resolve, resolve));
+  }
+
+  /** Returns the pause() of a retry loop, which sleeps longer with each call. */
+  backoff(policy: BackoffPolicy): () => Promise<void> {
+    const backoff = new Backoff(policy, () => this.prng.unit());
+    return () => this.pause(backoff.next());
   }
 
   /**

@@ -1,5 +1,6 @@
 import { ACTOR_HOOKS, type HostHooks, REDIRECT } from '../util/actor-hooks.ts';
 import { assert } from '../util/assert.ts';
+import { backoffMs } from '../util/backoff.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
@@ -17,8 +18,12 @@ export const CALLBACK_MS = 10_000;
 /** How long a closing shard waits for its running calls, ms. It is the default timeout of a call. */
 export const RUNNING_CALLS_MS = 5000;
 const WAIT_STEP_MS = 1000;
-/** After abandon(), or after `gain` has failed, the host waits this long before it takes the shard again, ms. */
+/** The pause before a host tries a shard again, ms. */
 export const RETRY_MS = 1000;
+/** The pause after abandon(), or after `gain` has failed. Its limit bounds the outage that outlasts its cause. */
+const REOPEN = { firstMs: RETRY_MS, maxMs: 1800 };
+/** A failure of a shard starts a new series when the last one is this long ago, ms. */
+const SERIES_MS = 20_000;
 /** After `gain` has failed this many times in a row, this host counts as failing and leaves shards to other hosts. */
 const FAILURES_MAX = 3;
 /** A job that has run for this long resets its count of consecutive failures, ms. */
@@ -132,6 +137,8 @@ export class Copies {
   readonly #mayBeReplaced: () => boolean;
   readonly #copies = new Map<number, Copy>();
   readonly #versions = new Map<number, number>();
+  /** For each shard that has failed here: how often in a row, and when last. */
+  readonly #series = new Map<number, { readonly failures: number; readonly atMs: number }>();
 
   constructor(context: Context, callbacks: Callbacks, { onChange, mayBeReplaced }: CopyPort) {
     this.#context = context;
@@ -236,6 +243,15 @@ export class Copies {
     if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(activation?.value);
   }
 
+  /** Notes that a shard has failed or was abandoned, and returns the pause before this host takes it again, ms. */
+  retryMs(id: number): number {
+    const { clock, prng } = this.#context;
+    const last = this.#series.get(id);
+    const failures = last && clock.now() - last.atMs < SERIES_MS ? last.failures + 1 : 1;
+    this.#series.set(id, { failures, atMs: clock.now() });
+    return Math.max(RETRY_MS, backoffMs(REOPEN, failures, prng.unit()));
+  }
+
   /** Keeps the copy on this host for `ms`: until then it is not offered to other hosts. */
   keep(copy: Copy, ms: number): void {
     copy.isStaying = true;
@@ -275,7 +291,7 @@ export class Copies {
     const abandon = (): void => {
       if (copy.activation !== activation || !this.has(copy)) return;
       this.abandoned.add(copy.id);
-      this.#context.after(RETRY_MS, () => {
+      this.#context.after(this.retryMs(copy.id), () => {
         this.abandoned.delete(copy.id);
         this.onChange(copy.id);
       });
@@ -411,7 +427,9 @@ export class Copies {
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;
     if (!answer) throw new Error('the host has no `answer`');
-    if (port.interceptors.isEmpty) return answer(value, { key, data, from, headers });
+    // An alarm (HostPort.call()) passes the interceptors later, so that their failures count as its own.
+    const isAlarm = typeof given === 'object' && this.#callbacks[ACTOR_HOOKS] !== undefined;
+    if (port.interceptors.isEmpty || isAlarm) return answer(value, { key, data, from, headers });
     const call = { side: 'owner', name, key, from, headers: { ...headers } } as const;
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
   }

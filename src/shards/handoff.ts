@@ -1,3 +1,4 @@
+import { backoffMs } from '../util/backoff.ts';
 import type { Context } from './context.ts';
 import { type Copies, type Copy, RETRY_MS } from './copies.ts';
 import { HandoffWindow } from './handoff-window.ts';
@@ -7,13 +8,13 @@ import type { Presence } from './presence.ts';
 import { CONDITION, Receiver } from './receiver.ts';
 
 /** The pause between two offers of a shard, and the total time for which refused offers are retried, ms. */
-const OFFER_PAUSE_MS = 100;
+const OFFER_PAUSE = { firstMs: 100, maxMs: 400 };
 const REFUSALS_MS = 3000;
 /**
- * Maximum backoff before a refused shard is offered again, ms. The backoff doubles after each refusal, because each
+ * The backoff before a refused shard is offered again. It doubles after each refusal, because each
  * attempt closes the shard and calls `lose`.
  */
-const STAY_MAX_MS = 60_000;
+const STAY = { firstMs: RETRY_MS, maxMs: 60_000 };
 /**
  * If a handoff waits this long (ms) for the shard's running calls to finish, the concurrency limit (HandoffWindow) is
  * raised, so that another handoff can start.
@@ -172,7 +173,8 @@ export class Handoffs {
     const context = this.#context;
     const copies = this.#copies;
     const { phase } = copy;
-    for (const beganMs = context.clock.now(); ; await context.pause(OFFER_PAUSE_MS)) {
+    const pause = context.backoff(OFFER_PAUSE);
+    for (const beganMs = context.clock.now(); ; await pause()) {
       if (this.#presence.isHolding && !context.isStopped) continue;
       if (!copies.has(copy) || copy.phase !== phase || this.#route(copy, wasPacked) !== receiver) return false;
       copy.phase = 'offered';
@@ -199,7 +201,7 @@ export class Handoffs {
     copy.refusedBy = [...copy.refusedBy, member];
     const mustLeave = context.isDraining || this.#copies.isFailing;
     if (mustLeave && this.#successor(copy)?.condition === CONDITION.good) return;
-    this.#copies.keep(copy, mustLeave ? RETRY_MS : Math.min(STAY_MAX_MS, RETRY_MS * 2 ** copy.stays++));
+    this.#copies.keep(copy, backoffMs(STAY, mustLeave ? 1 : ++copy.stays, context.prng.unit()));
   }
 
   /** Checks that the copy's state is small enough for a handoff. Returns false when the shard has to stay here. */
@@ -213,7 +215,7 @@ export class Handoffs {
     context.counters.callbackFaults++;
     context.warn('HEARSAY_SHARD_FAULT', result, message, { id: copy.id });
     if (mustLeave) this.#copies.loseState(copy);
-    else this.#copies.keep(copy, STAY_MAX_MS);
+    else this.#copies.keep(copy, STAY.maxMs);
     return mustLeave;
   }
 
@@ -246,6 +248,7 @@ export class Handoffs {
       !this.#copies.has(copy) ||
       copy.isSuspended !== isDoubt ||
       (context.isDraining && this.#isSkipped(copy, receiver, sentMs));
+    const pause = context.backoff(OFFER_PAUSE);
     for (let mayHaveArrived = false; ; mayHaveArrived = true) {
       receiver.offeredBytes += state?.length ?? 0;
       const reply = await context.control(name, offer, isOfferReply, { state, isGivenUp });
@@ -257,7 +260,7 @@ export class Handoffs {
         return mayHaveArrived || reply.record.life === bootId ? undefined : 'refused';
       }
       if (!reply.isSent && !mayHaveArrived) return 'refused';
-      await context.pause(OFFER_PAUSE_MS);
+      await pause();
       if (isGivenUp()) return undefined;
     }
   }

@@ -10,8 +10,11 @@ export const SINGLETON = 0;
 /** The stages of a process. It only moves forward through them, so a record with a higher stage is newer. */
 export const STAGE = { caller: 0, host: 1, draining: 2 } as const;
 
-/** The version of the protocol of shards. A record of version 1 has no `version` field. */
-export const VERSION = 2;
+/**
+ * The version of the protocol of shards. A record of version 1 has no `version` field. Version 3 has the messages of
+ * version 2, and says that the host knows alarms. Release 0.4.0 knows them too, but announces version 2.
+ */
+export const VERSION = 3;
 
 /** What a process says about itself, in the replicated map of hosts and in each control message. */
 export interface HostRecord {

@@ -8,7 +8,8 @@ import type { Epoch } from './lineage.ts';
  * absence. This is the longest time for which it holds them, ms.
  */
 const HOLD_MS = 2500;
-const ASK_AGAIN_MS = 50;
+/** The pause after a poll of the other hosts that has decided nothing. */
+const ASK_AGAIN = { firstMs: 50, maxMs: 400 };
 /**
  * Each claim of shards (see Claims) has a number, its generation: round x GENERATION_STEP + a hash of the claiming
  * host. The hash makes the two sides of a partition use different generations.
@@ -130,12 +131,18 @@ export class Presence {
   async #investigate(renewedMs: number): Promise<void> {
     const context = this.#context;
     const lease = this.#lease;
-    for (; !this.#isConfirmed && !context.isStopped; await context.pause(ASK_AGAIN_MS)) {
-      if (!lease.isValid) continue;
+    const pause = context.backoff(ASK_AGAIN);
+    while (!this.#isConfirmed && !context.isStopped) {
+      if (!lease.isValid) {
+        // This wait sends nothing, so it needs no backoff.
+        await context.pause(ASK_AGAIN.firstMs);
+        continue;
+      }
       const lapses = this.lapses;
       const hasMissed = await this.#poll(renewedMs);
       const isCurrent = lease.needed === 0 || (lease.isValid && lapses === this.lapses);
       if (hasMissed !== undefined && isCurrent && !context.isStopped) return this.#confirm(hasMissed);
+      await pause();
     }
   }
 

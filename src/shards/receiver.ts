@@ -1,3 +1,4 @@
+import { backoffMs } from '../util/backoff.ts';
 import type { Context } from './context.ts';
 import type { Copy } from './copies.ts';
 import type { Host, View } from './hosts.ts';
@@ -9,15 +10,13 @@ const FRESH_MS = 250;
  * lack its quorum or its store.
  */
 const STUCK_MS = 2000;
-/** The pause between pings to a receiver that is not ready, ms. STUCK_PING_MS applies once it is stuck (STUCK_MS). */
-const PING_MS = 50;
-const STUCK_PING_MS = 500;
+/** The pause between pings to a receiver that is not ready. A stuck one (STUCK_MS) gets the longest. */
+const PING_PAUSE = { firstMs: 25, maxMs: 500 };
 /**
  * When a receiver's `gain` callback has failed to open a shard, we later retry with a single shard, as a trial. The
- * pause before each trial doubles, from TRIAL_MIN_MS up to TRIAL_MAX_MS.
+ * pause before each trial doubles.
  */
-const TRIAL_MIN_MS = 2000;
-const TRIAL_MAX_MS = 300_000;
+const TRIAL_PAUSE = { firstMs: 2700, maxMs: 300_000 };
 
 /** How well a receiver can accept shards, from best to worst. */
 export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as const;
@@ -41,7 +40,7 @@ export class Receiver {
   #readyMs = Number.NEGATIVE_INFINITY;
   #isPinging = false;
   #isTrialDue = false;
-  #trialPauseMs = TRIAL_MIN_MS;
+  #trials = 0;
   #cancelTrial: (() => void) | undefined;
 
   constructor(context: Context, host: Host, onUpdate: (hasChanged: boolean) => void) {
@@ -69,7 +68,7 @@ export class Receiver {
 
   onStart(): void {
     this.running++;
-    if (this.#isTrialDue) this.#planTrial(Math.min(TRIAL_MAX_MS, 2 * this.#trialPauseMs));
+    if (this.#isTrialDue) this.#planTrial(this.#trials + 1);
   }
 
   onEnd(isAccepted: boolean): void {
@@ -84,7 +83,7 @@ export class Receiver {
     const { clock, hosts } = context;
     const beganMs = clock.now();
     this.#isPinging = true;
-    while (!context.isStopped && this.isIn(hosts.view)) {
+    for (let tries = 1; !context.isStopped && this.isIn(hosts.view); tries++) {
       const reply = await context.statusOf(this.host.name, 'ping');
       if (reply) this.repliedMs = clock.now();
       const isStuck = clock.now() - beganMs >= STUCK_MS;
@@ -97,7 +96,7 @@ export class Receiver {
         break;
       }
       if (isStuck) this.#set(reply ? CONDITION.noQuorum : CONDITION.silent);
-      await context.pause(isStuck ? STUCK_PING_MS : PING_MS);
+      await context.pause(backoffMs(PING_PAUSE, isStuck ? Number.POSITIVE_INFINITY : tries, context.prng.unit()));
     }
     this.#isPinging = false;
   }
@@ -105,13 +104,14 @@ export class Receiver {
   #set(condition: number): void {
     const hasChanged = condition !== this.condition;
     this.condition = condition;
-    if (hasChanged && condition === CONDITION.failing) this.#planTrial(TRIAL_MIN_MS);
+    if (hasChanged && condition === CONDITION.failing) this.#planTrial(1);
     this.#onUpdate(hasChanged);
   }
 
-  #planTrial(pauseMs: number): void {
+  #planTrial(trials: number): void {
+    const pauseMs = backoffMs(TRIAL_PAUSE, trials, this.#context.prng.unit());
     this.#isTrialDue = false;
-    this.#trialPauseMs = pauseMs;
+    this.#trials = trials;
     this.#cancelTrial?.();
     this.#cancelTrial = this.#context.after(pauseMs, () => {
       this.#isTrialDue = true;

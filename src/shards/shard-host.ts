@@ -2,7 +2,7 @@ import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.
 import { Claims } from './claims.ts';
 import type { Contacts } from './contacts.ts';
 import type { Context } from './context.ts';
-import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
+import { type Callbacks, Copies, type Copy } from './copies.ts';
 import type { Discovery } from './discovery.ts';
 import { Drain } from './drain.ts';
 import { Handoffs } from './handoff.ts';
@@ -207,10 +207,18 @@ export class ShardHost {
     return {
       wallMs: () => clock.wallMs(),
       soon: (run) => clock.soon(run),
-      call: (key, data, method, done) =>
-        this.call(port.node, { key, data, headers: { method }, priority: undefined, acceptsThrown: false }, () =>
-          done(),
-        ),
+      random: () => context.prng.unit(),
+      olderTarget: (key) => {
+        const target = context.hosts.view.target(shardOfKey(key, context.record.count));
+        return (target?.version ?? 1) < VERSION ? target?.name : undefined;
+      },
+      intercept: (key, method, run) => {
+        if (port.interceptors.isEmpty) return undefined;
+        const call = { side: 'owner', name: context.name, key, from: port.node, headers: { method } } as const;
+        return port.interceptors.around(call, run);
+      },
+      call: (key, data, done) =>
+        this.call(port.node, { key, data, headers: {}, priority: undefined, acceptsThrown: false }, () => done()),
       warn: (code, message, fields) => context.warn(code, code, message, fields),
     };
   }
@@ -402,7 +410,7 @@ export class ShardHost {
     copy.isResting = !(await this.copies.open(copy));
     this.#openings--;
     if (!copy.isResting) return;
-    this.#context.after(RETRY_MS, () => {
+    this.#context.after(this.copies.retryMs(copy.id), () => {
       copy.isResting = false;
       this.copies.onChange(copy.id);
     });

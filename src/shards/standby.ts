@@ -54,6 +54,10 @@ export class Standby implements StorePort {
     if (!this.#context.isStopped) this.#context.warn('HEARSAY_STORE_FAILED', `store ${kind}`, message, fields);
   }
 
+  random(): number {
+    return this.#context.prng.unit();
+  }
+
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => this.#context.after(ms, resolve));
   }

@@ -2,9 +2,8 @@ import { HearsayError } from '../util/errors.ts';
 import type { Group } from './group.ts';
 import { surveyStatus } from './status.ts';
 
-/** The polling interval of a wait doubles within this range, ms. */
-const POLL_MIN_MS = 50;
-const POLL_MAX_MS = 400;
+/** The polling interval of a wait. */
+const POLL = { firstMs: 50, maxMs: 500 };
 /**
  * When a wait has lasted this long, ms, a warning says what it is waiting for. The warning is repeated each time the
  * wait's duration has doubled.
@@ -39,7 +38,7 @@ export class Wait {
     const { context } = group;
     const beganMs = context.clock.now();
     let warningMs = WARNING_MS;
-    for (let pauseMs = POLL_MIN_MS; ; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
+    for (const pause = context.backoff(POLL); ; await pause()) {
       if (context.isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', `${context.name}: the cluster was stopped`);
       if (signal?.aborted) return;
       if (group.host?.isMismatched)
@@ -52,7 +51,6 @@ export class Wait {
         context.warn('HEARSAY_SHARD_WAITING', this.#goal, message);
         warningMs = 2 * waitedMs;
       }
-      await context.pause(pauseMs);
     }
   }
 

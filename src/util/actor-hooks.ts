@@ -53,11 +53,17 @@ export interface HostPort {
   wallMs(): number;
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;
+  /** A number in [0, 1), which is reproducible in a simulation. */
+  random(): number;
+  /** The host that should own a key, if its release may not know alarms. */
+  olderTarget(key: string): string | undefined;
+  /** Runs `run` inside the member's interceptors. Returns undefined, and runs nothing, when there are none. */
+  intercept(key: string, method: string, run: () => Promise<string>): Promise<string> | undefined;
   /**
    * Runs a local call by passing `data` to this host's `answer` callback. The host may refuse the call, for the same
-   * reasons as any other call. `done` is called afterwards in both cases.
+   * reasons as any other call. `done` is called afterwards in both cases. The call passes no interceptor.
    */
-  call(key: string, data: object, method: string, done: () => void): void;
+  call(key: string, data: object, done: () => void): void;
   warn(code: WarningCode, message: string, fields?: object): void;
 }
 
@@ -65,6 +71,8 @@ export interface HostPort {
 export interface StorePort {
   /** Resolves after `ms`. It never resolves once the cluster has stopped. */
   pause(ms: number): Promise<void>;
+  /** A number in [0, 1), which is reproducible in a simulation. */
+  random(): number;
   /** Calls `run` in the next turn of the event loop. */
   soon(run: () => void): void;
   warn(kind: string, message: string, error?: unknown): void;

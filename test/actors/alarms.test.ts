@@ -115,7 +115,13 @@ describe.each([
     expect(shardsText(status)).toContain('on h0, alarm() of "failing" failed in attempt 2: the mail server is down');
     await caller.get('hanging').cancel();
     await sim.runAsync(15_000);
-    expect(attempts).toEqual([0, 1, 3, 7].map((seconds, i) => [i + 1, seconds, undefined]));
+    expect(attempts).toEqual(
+      [0, 1, 3, 7].map((seconds, i) => [
+        i + 1,
+        expect.toSatisfy((s) => s >= seconds && s <= 1.34 * seconds),
+        undefined,
+      ]),
+    );
     expect(await readAll(caller, ['k', 'hanging'])).toEqual([RAN_ONCE, IDLE]);
     expect(await runCounts(caller, ['failing'])).toEqual(new Set([1]));
     expect([logs.map(({ code }) => code), problemsOf(await caller.shards.status())]).toEqual([
@@ -279,7 +285,7 @@ test('a host that is cut off from its quorum runs no alarm', async () => {
   expect(runs).toBe(40);
 });
 
-test('a handler that hangs delays the handoff of its shard by half a second, and runs again at the next owner', async () => {
+test('a handler that hangs delays the handoff of its shard by half a second, and runs again after its timeout', async () => {
   const signals = [];
   function alarm(state, { attempt }) {
     state.lateMs.push(attempt);
@@ -291,6 +297,7 @@ test('a handler that hangs delays the handoff of its shard by half a second, and
   const beganMs = sim.nowMs;
   await sim.cluster(await ownerOf('k')).leave();
   expect([sim.nowMs - beganMs < 1000, signals[0].aborted]).toEqual([true, true]);
-  await sim.runAsync(3000);
+  await sim.untilAsync(() => signals.length === 2, 4000);
+  expect(sim.nowMs - beganMs).toBeCloseTo(4000, -2);
   expect(await caller.get('k').read()).toEqual({ lateMs: [1], isSet: false });
 });

@@ -97,6 +97,18 @@ export function storeContract(open) {
     ]);
   });
 
+  test('an actor that a host without alarms deletes and creates again has no alarm', async () => {
+    const store = open();
+    const token = await store.acquire('again', 0, 1);
+    const alarm = { at: 1, failures: 0, dueAt: 1 };
+    await store.commitActors('again', 0, token, changes(['k', { ...state('[1]'), alarm }]));
+    for (const next of [undefined, state('[2]')]) await store.commit('again', 0, token, changes(['k', next]));
+    expect([await store.loadActor('again', 'k'), await store.nextAlarms('again', [0], 9, 9)]).toEqual([
+      state('[2]'),
+      [],
+    ]);
+  });
+
   test('nextAlarms() has the earliest of each given shard that are due in time', async () => {
     const store = open();
     for (const shard of [0, 1, 2]) {

@@ -1,6 +1,7 @@
 // What docs/recipes.md says about each recipe under a deploy, kill -9, a pause and a dead machine, in the simulator.
 // `make interop ARGS=adapters` has the HTTP, gRPC and Socket.IO sockets, which the simulator lacks, and OpenTelemetry.
 import { memoryStore } from 'hearsay/actors';
+import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { describe, expect, test, vi } from 'vitest';
 import { readText } from '../helpers/files.ts';
@@ -212,5 +213,47 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
         .filter(({ status }) => status === 'alive');
       expect(alive.map((member) => member.name).sort()).toEqual(names);
     }
+  });
+});
+
+describe('a deploy of cron', () => {
+  async function deployer() {
+    const { cron } = await load('cron.ts');
+    const [sim, store] = [new Simulation({ history: 0 }), memoryStore()];
+    sim.addNode('seed');
+    const { clock } = sim.cluster('seed').shards('clock');
+    const start = async (name, everyMs, job) => {
+      await sim.cluster(sim.addNode(name).name).join(['seed']);
+      await cron(sim.cluster(name), store, 'report', everyMs, job);
+    };
+    return { sim, start, sleep: (ms) => new Promise((resolve) => clock.after(ms, resolve)) };
+  }
+
+  test('changes the period from a day to a minute, whichever process runs the job', SWEEP, async () => {
+    const { sim, start } = await deployer();
+    const [job, minutes] = [vi.fn(), sweep(4, 30)];
+    await start('old', 86_400_000, job);
+    await start('new', 60_000, job);
+    await sim.runAsync(minutes * 30_000);
+    await sim.cluster('old').leave();
+    await sim.runAsync(minutes * 30_000);
+    expect(job).toHaveBeenCalledTimes(minutes);
+  });
+
+  test('does not run a job of 3 s beside its own rerun', async () => {
+    const { sim, start, sleep } = await deployer();
+    const steps = [];
+    let host = '';
+    for (const name of ['a', 'b'])
+      await start(name, 60_000, async () => {
+        host = name;
+        steps.push('start');
+        await sleep(3000);
+        steps.push('end');
+      });
+    await sim.untilAsync(() => steps.length > 0, 61_000);
+    await sim.cluster(host).leave();
+    await sim.runAsync(20_000);
+    expect(steps).toEqual(['start', 'end', 'start', 'end']);
   });
 });

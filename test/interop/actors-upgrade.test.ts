@@ -105,3 +105,24 @@ test.each(['with', 'without'])(
     await vi.waitFor(async () => expect(new Set(await last('read'))).toEqual(new Set([12])), { timeout: 120_000 });
   },
 );
+
+test('a rollback to 0.3.0 without a store says that idleMs deletes the alarms', { timeout: 300_000 }, async () => {
+  const warn = vi.fn();
+  const options = { ...COUNTERS, count: 1, idleMs: 600_000 };
+  const ours = await Cluster.start({ ...OPTIONS, name: 'ours', logger: { ...OPTIONS.logger, warn } });
+  onTestFinished(() => ours.stop());
+  function set() {
+    this.setAlarm(this.now() + 3_600_000);
+  }
+  const timers = current.actors(ours, 'timers', { ...options, methods: { set }, alarm() {} });
+  await timers.get('k', { timeoutMs: 60_000 }).set();
+  const released = await actorsOf('INTEROP_RELEASED');
+  const theirs = await released.Cluster.start({ ...OPTIONS, name: 'theirs', seeds: [ours.self.address] });
+  onTestFinished(() => theirs.stop());
+  await released.actors(theirs, 'timers', options).shards.ready();
+  await ours.leave();
+  expect(warn).toHaveBeenCalledWith(
+    expect.objectContaining({ code: 'HEARSAY_OLD_MEMBER', member: 'theirs' }),
+    expect.stringContaining('deletes them after idleMs'),
+  );
+});

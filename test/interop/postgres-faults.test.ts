@@ -6,6 +6,7 @@ import { Cluster } from 'hearsay';
 import { actors, postgresStore } from 'hearsay/actors';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { startProxy } from '../../scripts/postgres-proxy.ts';
 import { patient, storeContract } from '../actors/store-contract.ts';
 import { readText } from '../helpers/files.ts';
 
@@ -15,6 +16,7 @@ const { Pool } = require('pg');
 const LONG_MS = 60_000;
 const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n }, timeoutMs: LONG_MS };
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} };
+const DOCUMENTED_TABLES = /```sql\n([^`]*)```/.exec(readText('docs/actors.md'))[1];
 const range = (length) => Array.from({ length }, (_, i) => i);
 const change = (key, json = '[1]', version = 1) => new Map([[key, { version, json }]]);
 
@@ -40,11 +42,11 @@ beforeAll(async () => {
   server = await startPostgres();
   admin = poolOf();
   await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
-  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier'])
+  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'untied'])
     await admin.query(`CREATE DATABASE ${name}`);
   await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
   await admin.query('CREATE ROLE app LOGIN');
-  await poolOf('granted').query(/```sql\n([^`]*)```/.exec(readText('docs/actors.md'))[1]);
+  await poolOf('granted').query(DOCUMENTED_TABLES);
 });
 
 afterAll(async () => {
@@ -175,6 +177,79 @@ test('with the tables of 0.3.0 and no right to create one, only a host with alar
     'cannot create the table hearsay_actor_alarms_v1: permission denied',
   );
   expect(await (await counters('plain', store))(0)).toBe(1);
+});
+
+test('a host whose role lacks DELETE on the alarms is not ready, and names the grant', {
+  timeout: 120_000,
+}, async () => {
+  const owner = poolOf('ungranted');
+  await owner.query(`${DOCUMENTED_TABLES} REVOKE DELETE ON hearsay_actor_alarms_v1 FROM app`);
+  const warnings = [];
+  const logger = { ...QUIET, warn: (_, text) => warnings.push(text) };
+  const cluster = await Cluster.start({ bind: '127.0.0.1:0', logger });
+  onTestFinished(() => cluster.stop());
+  const store = postgresStore(poolOf('ungranted', { user: 'app' }));
+  const set = actors(cluster, 'a', { ...COUNTERS, count: 2, store, alarm() {} });
+  const onReady = vi.fn();
+  const ready = set.shards.ready().then(onReady);
+  const grant = 'GRANT DELETE ON hearsay_actor_alarms_v1 TO app';
+  await vi.waitUntil(() => warnings.some((text) => text.includes(grant)), { timeout: LONG_MS });
+  expect([onReady.mock.calls, (await set.shards.status()).hosts[0].open]).toEqual([[], []]);
+  await owner.query(grant);
+  await ready;
+  expect(await set.get('k', { timeoutMs: LONG_MS }).add()).toBe(1);
+});
+
+// Guarantee release-2
+test('the alarms of 0.4.0 open whole, and their owner ties them to their actors', { timeout: 120_000 }, async () => {
+  const owner = poolOf('untied');
+  await owner.query(DOCUMENTED_TABLES.replace(/ALTER TABLE[^;]*;/, ''));
+  const app = patient(postgresStore(poolOf('untied', { user: 'app' })));
+  const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 2, dueAt: 3 } };
+  const token = await app.acquire('a', 0, 1);
+  const remove = (key) => app.commit('a', 0, token, new Map([[key, undefined]]));
+  await app.commitActors('a', 0, token, new Map(['kept', 'orphan', 'later'].map((key) => [key, actor])));
+  await remove('orphan');
+  expect(await patient(postgresStore(owner)).loadActor('a', 'kept')).toEqual(actor);
+  await remove('later');
+  expect((await app.nextAlarms('a', [0], 9, 9)).map(({ key }) => key).sort()).toEqual(['kept', 'orphan']);
+});
+
+describe('standbys', { timeout: 120_000 }, () => {
+  // Guarantee actor-11
+  test.each(['load', 'commit'])('%s() drops the connections that lead to one after a switchover', async (operation) => {
+    const direct = patient(postgresStore(admin));
+    const token = await direct.acquire(operation, 0, 1);
+    const standby = await server.addStandby();
+    const proxy = await startProxy(standby.url);
+    onTestFinished(() => standby.remove().then(proxy.close));
+    await standby.sql('SELECT pg_wal_replay_pause()');
+    await direct.commit(operation, 0, token, change('k', '["new"]'));
+    const pool = poolOf('postgres', { port: Number(new URL(proxy.url).port) });
+    await Promise.all(range(10).map(() => pool.query('SELECT 1')));
+    proxy.target = server.url;
+    const store = patient(postgresStore(pool));
+    if (operation === 'load') expect(await store.load(operation, 'k')).toMatchObject({ json: '["new"]' });
+    else expect(await store.commit(operation, 0, token, change('k'))).toBe(true);
+  });
+
+  // Guarantee actor-11
+  test('commits that wait for one take half of the pool, also after they were given up', async () => {
+    const store = postgresStore(poolOf('postgres', { application_name: 'stalled' }));
+    const commit = (shard, ms) => store.commit('stalled', shard, 1, change(`k${shard}`), ms).catch(() => false);
+    const waitFor = async (names) => {
+      await admin.query(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
+      await admin.query('SELECT pg_reload_conf()');
+    };
+    const waiting = `SELECT FROM pg_stat_activity WHERE application_name = 'stalled' AND wait_event = 'SyncRep'`;
+    await Promise.all(range(12).map((shard) => store.acquire('stalled', shard, 12, LONG_MS)));
+    await waitFor('away');
+    onTestFinished(() => waitFor(''));
+    for (let i = 0; i < 12 || (await admin.query(waiting)).rowCount < 4; i++) await commit(i % 12, 300);
+    expect((await admin.query(waiting)).rowCount).toBe(4);
+    await waitFor('');
+    expect(await commit(0, LONG_MS)).toBe(true);
+  });
 });
 
 test('a locked table leaves no growing number of blocked server processes', { timeout: 120_000 }, async () => {

@@ -145,7 +145,12 @@ describe('a leaf', () => {
 describe('letters', () => {
   it('that never become whole take a limited room', () => {
     let taken = 0;
-    const channel = new LeafChannel(1, { send: () => {}, take: () => taken++ }, new RetransmitTimeout(), 70_000);
+    const channel = new LeafChannel(
+      1,
+      { random: () => 0, send: () => {}, take: () => taken++ },
+      new RetransmitTimeout(),
+      70_000,
+    );
     const part = (number: number, index: number, count: number, length: number): boolean => {
       const place = (index | (count << 16)) >>> 0;
       const body = encodeLeafMessage(LEAF_MESSAGE.part, 1, [number, place], new Uint8Array(length));
@@ -161,7 +166,12 @@ describe('letters', () => {
 
   it('are given up when nobody acknowledges them', () => {
     const outcomes: boolean[] = [];
-    const channel = new LeafChannel(1, { send: () => {}, take: () => {} }, new RetransmitTimeout(), 70_000);
+    const channel = new LeafChannel(
+      1,
+      { random: () => 0, send: () => {}, take: () => {} },
+      new RetransmitTimeout(),
+      70_000,
+    );
     for (let i = 0; i < FRAMES_MAX; i++)
       channel.post(0, encodeFrame(FRAME.find, i), (isThere) => outcomes.push(isThere));
     for (let now = 0; Number.isFinite(channel.dueMs); now = channel.dueMs) channel.tick(now);

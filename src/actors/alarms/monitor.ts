@@ -1,7 +1,7 @@
 import type { AlarmStats } from '../../index.ts';
 import type { HostPort } from '../../util/actor-hooks.ts';
 import { errorMessage } from '../../util/error-message.ts';
-import type { StoredAlarm } from '../store.ts';
+import type { Effect } from '../invoke.ts';
 import { describeCall, Refusal } from '../wire.ts';
 
 /**
@@ -44,8 +44,8 @@ export class AlarmMonitor {
     this.#succeeded++;
   }
 
-  onFailure(key: string, { failures, dueAt }: StoredAlarm, error: unknown): void {
-    const text = `${describeCall('alarm', key)} failed in attempt ${failures}: ${messageOf(error)}`;
+  onFailure(key: string, dueAt: number, { error, attempt }: NonNullable<Effect['failure']>): void {
+    const text = `${describeCall('alarm', key)} failed in attempt ${attempt}: ${messageOf(error)}`;
     const shownUntil = dueAt + RETRY_SHOWN_MS;
     this.#failed++;
     if (shownUntil > this.#failure.shownUntil) this.#failure = { text, shownUntil };

@@ -4,6 +4,7 @@ import type { NextAlarm } from '../store.ts';
 import { ALARM } from '../wire.ts';
 import { AlarmMonitor } from './monitor.ts';
 import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
+import { StartQueue } from './start-queue.ts';
 
 /**
  * Interval between polls of all shards, ms. A poll finds the alarms that are due soon, and any that a fault has
@@ -13,8 +14,6 @@ export const ALARM_POLL_MS = 2000;
 /** Maximum number of alarms that one poll fetches. Each shard gets an equal share, so that none can starve another. */
 export const POLL_ALARMS_MAX = 16_384;
 export const SHARD_ALARMS_MIN = 16;
-/** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
-const STARTS_PER_TURN = 256;
 
 /** For each of these shards, the `limit` earliest alarms that are due by `until`. */
 export type AlarmSource = (shards: number[], until: number, limit: number) => NextAlarm[] | Promise<NextAlarm[]>;
@@ -29,12 +28,11 @@ export class AlarmScheduler {
   readonly #shards = new Map<number, ShardAlarms>();
   /** The ids of the shards whose alarms the next poll fetches. */
   readonly #stale = new Set<number>();
-  /** Alarms that are due and wait for their start, the oldest first. */
-  readonly #starts: (() => void)[] = [];
   #isPolling = false;
   #cancelTick: (() => void) | undefined;
 
-  constructor(host: HostPort, clock: ShardClock, source: AlarmSource) {
+  constructor(host: HostPort, clock: ShardClock, source: AlarmSource, concurrency: number) {
+    const starts = new StartQueue(concurrency, { soon: host.soon, start: (key, done) => host.call(key, ALARM, done) });
     this.#host = host;
     this.#clock = clock;
     this.#source = source;
@@ -43,7 +41,8 @@ export class AlarmScheduler {
       clock,
       monitor: this.monitor,
       wallMs: () => host.wallMs(),
-      run: (key) => new Promise((resolve) => this.#enqueue(() => host.call(key, ALARM, ALARM.method, resolve))),
+      run: (key) => starts.run(key),
+      release: (key, hasFailed) => starts.release(key, hasFailed),
       refill: (id) => this.#refill(id),
     };
   }
@@ -93,15 +92,5 @@ export class AlarmScheduler {
     const byShard = new Map(ids.map((id): [number, NextAlarm[]] => [id, []]));
     for (const alarm of found.sort((a, b) => a.dueAt - b.dueAt)) byShard.get(alarm.shard)?.push(alarm);
     for (const [id, alarms] of byShard) this.#shards.get(id)?.onPoll(alarms, limit);
-  }
-
-  #enqueue(start: () => void): void {
-    if (this.#starts.push(start) === 1) this.#host.soon(() => this.#startSome());
-  }
-
-  #startSome(): void {
-    const starts = this.#starts.splice(0, STARTS_PER_TURN);
-    if (this.#starts.length > 0) this.#host.soon(() => this.#startSome());
-    for (const start of starts) start();
   }
 }

@@ -16,6 +16,8 @@ export interface AlarmPort {
   wallMs(): number;
   /** Runs the alarm of the actor `key`. Resolves when the run has ended or was refused. */
   run(key: string): Promise<void>;
+  /** Lets the next alarm start, because the handler of this one has ended. */
+  release(key: string, hasFailed: boolean): void;
   /** Schedules an extra poll of the store for this shard's next alarms. */
   refill(shard: number): void;
 }
@@ -79,14 +81,16 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
-  /**
-   * Called when an alarm's run has committed. `hasRun` is false when the handler was skipped, because the alarm had
-   * been rescheduled or deleted.
-   */
-  onRun(key: string, { state, failure }: Effect, hasRun: boolean): void {
+  /** Called when an attempt has ended, before its result is committed. */
+  onAttempted(key: string, hasFailed: boolean): void {
+    this.#port.release(key, hasFailed);
+  }
+
+  /** Called when the result of an attempt has committed. */
+  onRun(key: string, { state, failure, isHandled }: Effect): void {
     const port = this.#port;
-    if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm, failure.error);
-    else if (hasRun) port.monitor.onSuccess();
+    if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm.dueAt, failure);
+    else if (isHandled) port.monitor.onSuccess();
     this.plan(key, state?.alarm?.dueAt);
     // Poll again once few polled alarms remain. This is done only here, after a successful commit, so that a failing
     // store is not polled in a loop.

@@ -1,13 +1,18 @@
+import { Backoff, backoffMs } from '../../util/backoff.ts';
 import { errorMessage } from '../../util/error-message.ts';
 import { SEND_WITHIN, unchanged } from '../store.ts';
+import { AbandonedConnections } from './abandoned.ts';
 import {
   CHECK_TABLES,
   type Connection,
   connect,
   connectionsMax,
+  isReadOnly,
   isUnsent,
+  Overdue,
   type PostgresPool,
   rollbackCode,
+  until,
 } from './pool.ts';
 
 /** Limits of one batched statement: the number of operations, and the total characters of the actor states in it. */
@@ -22,8 +27,10 @@ const TICK_MS = 50;
 const LANES = 2;
 /** A statement that hits a conflict is retried without a pause, up to this many times. */
 const QUICK_TRIES = 3;
-/** Retries after the first QUICK_TRIES are preceded by a pause, which doubles each time up to this limit, ms. */
-const PAUSE_MAX_MS = 400;
+/** The pause before each retry after the first QUICK_TRIES. */
+const PAUSE = { firstMs: TICK_MS, maxMs: 400 };
+/** The pause of all statements after a connection was useless. It starts low, as a pool may hold many such. */
+const RECONNECT = { firstMs: 1, maxMs: 200 };
 /**
  * Maximum number of tries on connections that turn out to be dead. Each failed try removes one dead connection from the
  * pool.
@@ -43,6 +50,8 @@ export interface Statement<Item> {
   readonly text: string;
   /** The statement may be retried when its outcome is unknown. */
   readonly isIdempotent: boolean;
+  /** True when it writes nothing, and so never waits for a synchronous standby. */
+  readonly isRead?: boolean;
   /**
    * Returns the statement's parameters. `patienceMs` is how long the statement may wait for a lock and still leave its
    * operations time for another try.
@@ -79,8 +88,6 @@ interface Batch {
   isConnecting: boolean;
 }
 
-class Overdue extends Error {}
-
 export function dueIn(timeoutMs: number): Due {
   const nowMs = performance.now();
   return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs };
@@ -99,6 +106,9 @@ export class Batcher {
   #open: Batch[] = [];
   /** The batches that hold a connection, and since when. */
   readonly #running = new Map<Batch, number>();
+  readonly #abandoned: AbandonedConnections;
+  readonly #reconnect = new Backoff(RECONNECT, Math.random);
+  #pausedUntilMs = 0;
   /** True after a statement has run into its deadline, perhaps because of a locked table. */
   #hasHung = false;
   #isPlanned = false;
@@ -106,6 +116,7 @@ export class Batcher {
 
   private constructor(pool: PostgresPool) {
     this.#pool = pool;
+    this.#abandoned = new AbandonedConnections(pool);
   }
 
   static of(pool: PostgresPool): Batcher {
@@ -145,6 +156,7 @@ export class Batcher {
 
   #dispatch(): void {
     const nowMs = performance.now();
+    if (this.#free > 0 || this.#running.size === 0) void this.#abandoned.check();
     for (const batch of this.#unsent) {
       if (!this.#expire(batch, nowMs) || batch.isConnecting || batch.notBeforeMs > nowMs) continue;
       if (this.#hasRoom(batch, nowMs)) void this.#send(batch);
@@ -156,8 +168,16 @@ export class Batcher {
     }, TICK_MS);
   }
 
+  /** The number of further connections that we may use. */
+  get #free(): number {
+    return connectionsMax(this.#pool) - this.#running.size - this.#abandoned.size;
+  }
+
   #hasRoom(batch: Batch, nowMs: number): boolean {
-    if (this.#running.size >= connectionsMax(this.#pool)) return false;
+    if (this.#free <= 0 || nowMs < this.#pausedUntilMs) return false;
+    // All writes may hang at once. They leave one connection, on which we can ask whether they have ended.
+    const writes = [...this.#running.keys()].filter(({ statement }) => !statement.isRead).length + this.#abandoned.size;
+    if (!batch.statement.isRead && writes >= Math.max(1, connectionsMax(this.#pool) - 1)) return false;
     const quick = [...this.#running].filter(
       ([{ statement }, ms]) => statement === batch.statement && nowMs - ms < TICK_MS,
     );
@@ -170,10 +190,11 @@ export class Batcher {
   #expire(batch: Batch, nowMs: number): boolean {
     const isLate = ({ due }: Operation): boolean => due.sendMs <= nowMs;
     if (batch.operations.some(isLate)) {
+      const reason = this.#abandoned.size > 0 ? ', because earlier statements may still be running there' : '';
       this.#close(batch);
       rejectUnchanged(
         batch.operations.filter(isLate),
-        batch.error ?? new Error('no connection to the database was available in time'),
+        batch.error ?? new Error(`no connection to the database was available in time${reason}`),
       );
       batch.operations = batch.operations.filter((operation) => !isLate(operation));
     }
@@ -186,13 +207,12 @@ export class Batcher {
     this.#close(batch);
     this.#running.set(batch, performance.now());
     batch.isConnecting = true;
-    const connecting = connect(this.#pool);
-    const connection = await until(endMs, connecting).catch((error) => {
-      rejectUnchanged(batch.operations, error);
-      connecting.then((late) => late.release(false)).catch(() => undefined);
-    });
+    const connection = await connect(this.#pool, endMs).catch((error) => rejectUnchanged(batch.operations, error));
     this.#unsent.delete(batch);
-    if (connection) connection.release(!(await this.#query(batch, connection, endMs)));
+    const isUsable = connection ? await this.#query(batch, connection, endMs) : false;
+    connection?.release(!isUsable);
+    if (isUsable) this.#reconnect.reset();
+    else this.#pausedUntilMs = performance.now() + this.#reconnect.next();
     this.#running.delete(batch);
     if (this.#unsent.size > 0) this.#plan();
   }
@@ -214,7 +234,9 @@ export class Batcher {
     } catch (error) {
       this.#hasHung ||= error instanceof Overdue;
       this.#onError(batch, error);
-      return rollbackCode(error) !== undefined;
+      if (rollbackCode(error) !== undefined) return !isReadOnly(error);
+      this.#abandoned.add(connection);
+      return false;
     }
   }
 
@@ -225,8 +247,8 @@ export class Batcher {
       const notBeforeMs = performance.now() + pauseMs;
       this.#unsent.add({ ...batch, operations: some, tries: tries + 1, error, notBeforeMs, isConnecting: false });
     };
-    const pauseMs = tries < QUICK_TRIES ? 0 : Math.min(PAUSE_MAX_MS, TICK_MS * 2 ** (tries - QUICK_TRIES));
-    if (CONFLICTS.includes(code)) retry(operations, Math.random() * pauseMs);
+    const pauseMs = tries < QUICK_TRIES ? 0 : backoffMs(PAUSE, 1 + tries - QUICK_TRIES, Math.random());
+    if (CONFLICTS.includes(code) || isReadOnly(error)) retry(operations, pauseMs);
     // Retry each operation on its own, because one locked row or one bad value must fail only its own operation.
     else if (code && operations.length > 1) for (const operation of operations) retry([operation], 0);
     else if (code === LOCK_NOT_AVAILABLE) retry(operations, pauseMs);
@@ -240,12 +262,4 @@ function rejectUnchanged(operations: readonly Operation[], cause: unknown): void
   // When all addresses of a host name refuse the connection, the error has no message.
   const error = unchanged(errorMessage(cause) || String(Object(cause).code), cause);
   for (const { reject } of operations) reject(error);
-}
-
-function until<T>(endMs: number, promise: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const giveUp = (): void => reject(new Overdue('the database has not replied in time'));
-    const timer = setTimeout(giveUp, Math.max(0, endMs - performance.now()));
-    void promise.then(resolve, reject).then(() => clearTimeout(timer));
-  });
 }

@@ -7,6 +7,8 @@ export interface PostgresPool {
 }
 
 export interface Connection extends PostgresPool {
+  /** The id of its server process, if the client tells it. */
+  readonly processID?: number | undefined;
   /** Returns the connection to the pool, or closes it if `isBroken` is true. */
   release(isBroken: boolean): void;
 }
@@ -25,6 +27,11 @@ const POOL_SIZE = 10;
  * internal, completion unknown.
  */
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
+/**
+ * SQLSTATEs that prove a rollback by themselves. Others, such as a full disk or a denied access, also come with a panic
+ * after the commit. They count only with the severity ERROR, which a server in another language never reports.
+ */
+const ROLLED_BACK = /^(0A|2[1-8]|3[DF]|40|42(?!501|809)|44|53300|54|55P03|57014|P0)/;
 
 /**
  * A statement that fails fast if one of the tables is locked. After any statement has hung, this check runs before the
@@ -52,7 +59,15 @@ export function connectionsMax(pool: PostgresPool): number {
  * Takes a connection from the pool. A pool that has only query() is used directly. In that case we cannot close the
  * connection of a statement that hangs.
  */
-export async function connect(pool: PostgresPool): Promise<Connection> {
+export function connect(pool: PostgresPool, endMs: number): Promise<Connection> {
+  const connecting = borrow(pool);
+  return until(endMs, connecting).catch((error) => {
+    connecting.then((late) => late.release(false)).catch(() => undefined);
+    throw error;
+  });
+}
+
+async function borrow(pool: PostgresPool): Promise<Connection> {
   if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };
   const client = await pool.connect();
   // Ignore the connection's 'error' event, because the query rejects with the same error. Without a listener, the event
@@ -60,6 +75,7 @@ export async function connect(pool: PostgresPool): Promise<Connection> {
   const ignore = (): void => {};
   client.on('error', ignore);
   return {
+    processID: client.processID,
     query: (text, values) => client.query(text, values),
     release(isBroken) {
       client.release(isBroken);
@@ -72,7 +88,12 @@ export async function connect(pool: PostgresPool): Promise<Connection> {
 export function rollbackCode(error: unknown): string | undefined {
   const { code, severity } = Object(error);
   if (typeof code !== 'string' || typeof severity !== 'string') return undefined;
-  return severity === 'FATAL' || severity === 'PANIC' || INCONCLUSIVE.test(code) ? undefined : code;
+  return !INCONCLUSIVE.test(code) && (ROLLED_BACK.test(code) || severity === 'ERROR') ? code : undefined;
+}
+
+/** True when the connection leads to a read-only server, as it can during a switchover (see ON_PRIMARY). */
+export function isReadOnly(error: unknown): boolean {
+  return ['25006', '25001'].includes(rollbackCode(error) ?? '');
 }
 
 /** True when the error shows that no connection could be made, so the statement was certainly not sent. */
@@ -83,4 +104,15 @@ export function isUnsent(error: unknown): boolean {
 
 function isLending(pool: PostgresPool): pool is LendingPool {
   return 'totalCount' in pool && typeof (pool as LendingPool).connect === 'function';
+}
+
+export class Overdue extends Error {}
+
+/** Settles like `promise`, or rejects with Overdue at `endMs`. */
+export function until<T>(endMs: number, promise: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(new Overdue('the database has not replied in time'));
+    const timer = setTimeout(giveUp, Math.max(0, endMs - performance.now()));
+    void promise.then(resolve, reject).then(() => clearTimeout(timer));
+  });
 }

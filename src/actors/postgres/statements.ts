@@ -8,6 +8,11 @@ import type { Statement } from './batcher.ts';
 const LOCK_MS = 20;
 const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
 const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
+/**
+ * A condition that fails the statement on a read-only server. After a switchover, the pool may still hold connections
+ * to a standby, whose rows are stale.
+ */
+const ON_PRIMARY = `(SELECT set_config('transaction_read_only', 'off', true)) IS NOT NULL`;
 
 export interface Fence {
   readonly shard: number;
@@ -33,6 +38,9 @@ type Commit = Fence & { readonly changes: readonly Change[] };
 const hashed = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64');
 const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard), fences.map(({ token }) => token)];
 
+const ALARMS_CONSTRAINT = `SELECT conname FROM pg_constraint
+      WHERE conrelid = to_regclass('hearsay_actor_alarms_v1') AND conname = 'hearsay_alarm_actor_v1'`;
+
 /**
  * Finds out which tables exist, and the database's encoding. It runs before CREATE_TABLES, so that a role without the
  * right to create tables can still use existing ones.
@@ -40,7 +48,8 @@ const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard
 export const INSPECT: Statement<undefined> = {
   text: `
     SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,
-      current_setting('server_encoding') AS encoding`,
+      current_setting('server_encoding') AS encoding,
+      (${ALARMS_CONSTRAINT}) AS tied`,
   isIdempotent: true,
   values: () => [],
 };
@@ -85,6 +94,46 @@ export const CREATE_ALARMS: Statement<undefined> = {
   values: () => [],
 };
 
+/**
+ * Makes the database delete an alarm with its actor. A host without alarms deletes only the actor, and the next actor
+ * of that key would inherit the alarm. No row changes, so hosts of all releases can share the table.
+ *
+ * Hosts work without the constraint. If this one may not add it, or the tables are busy, a later start tries again.
+ */
+export const TIE_ALARMS: Statement<undefined> = {
+  text: `DO $$ BEGIN
+    SET LOCAL lock_timeout = 200;
+    PERFORM pg_advisory_xact_lock(hashtext('hearsay_actors'));
+    IF EXISTS (${ALARMS_CONSTRAINT}) THEN RETURN; END IF;
+    LOCK hearsay_actor_states_v1 IN SHARE ROW EXCLUSIVE MODE;
+    ALTER TABLE hearsay_actor_alarms_v1 ADD CONSTRAINT hearsay_alarm_actor_v1 FOREIGN KEY (name, key_hash)
+      REFERENCES hearsay_actor_states_v1 ON DELETE CASCADE NOT VALID;
+    EXCEPTION WHEN insufficient_privilege OR lock_not_available OR duplicate_object THEN RETURN;
+    END $$`,
+  isIdempotent: true,
+  values: () => [],
+};
+
+const READ_WRITE = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
+/** The privileges that a host needs on each table. */
+export const GRANTS = {
+  sets: ['SELECT', 'INSERT'],
+  tokens: ['SELECT', 'INSERT', 'UPDATE'],
+  states: READ_WRITE,
+  alarms: READ_WRITE,
+};
+
+/** Returns the GRANT statement that the role lacks for a table, if any. `name` is a key of GRANTS. */
+export const MISSING_GRANT: Statement<undefined> = {
+  text: `
+    SELECT 'GRANT ' || string_agg(privilege, ', ') || ' ON ' || $1::text || ' TO ' || quote_ident(current_user) AS missing
+    FROM unnest($2::text[]) AS privilege WHERE NOT CASE privilege
+      WHEN 'DELETE' THEN has_table_privilege($1::text, privilege) ELSE has_any_column_privilege($1::text, privilege) END`,
+  isIdempotent: true,
+  isRead: true,
+  values: (name) => [`hearsay_actor_${name}_v1`, GRANTS[name as keyof typeof GRANTS]],
+};
+
 export const RECORD_COUNT: Statement<number> = {
   text: `INSERT INTO hearsay_actor_sets_v1 SELECT $1::text, $2::integer WHERE ${IMPATIENT} ON CONFLICT DO NOTHING`,
   isIdempotent: true,
@@ -112,7 +161,8 @@ export const IDENTIFY: Statement<number> = {
 export const READ_TOKEN: Statement<number> = {
   text: `
     SELECT i, token FROM unnest($2::integer[]) WITH ORDINALITY AS given (shard, i)
-    JOIN hearsay_actor_tokens_v1 USING (shard) WHERE name = $1`,
+    JOIN hearsay_actor_tokens_v1 USING (shard) WHERE name = $1 AND ${ON_PRIMARY}`,
+  isRead: true,
   isIdempotent: true,
   values: (name, shards) => [name, shards],
 };
@@ -144,10 +194,11 @@ const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATER
 
 const loadText = (columns = '', alarms = ''): string => `
     SELECT i, states.*${columns} FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
-    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms}`;
+    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms} WHERE ${ON_PRIMARY}`;
 
 export const LOAD: Statement<string> = {
   text: loadText(),
+  isRead: true,
   isIdempotent: true,
   values: (name, keys) => [name, keys.map(hashed)],
 };
@@ -172,7 +223,8 @@ export const NEXT_ALARMS: Statement<{
       SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
       WHERE alarms.shard = given.shard AND name = $1 AND due_at <= ($4::bigint[])[i]
       ORDER BY due_at LIMIT ($5::integer[])[i]) AS found
-    GROUP BY i`,
+    WHERE ${ON_PRIMARY} GROUP BY i`,
+  isRead: true,
   isIdempotent: true,
   values: (name, queries) => [
     name,

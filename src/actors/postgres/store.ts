@@ -18,6 +18,11 @@ export function postgresStore(pool: PostgresPool): ActorStore {
   let isUtf8: boolean | undefined;
   let hasAlarms = false;
   const counts = new Map<string, number>();
+  const checkGrants = async (due: Due, ...tables: (keyof typeof sql.GRANTS)[]): Promise<void> => {
+    const rows = await Promise.all(tables.map((table) => batcher.run(sql.MISSING_GRANT, table, undefined, due)));
+    const missing = rows.flatMap((row) => row?.['missing'] ?? []);
+    if (missing.length > 0) throw new Error(`the database role lacks privileges: ${missing.join('; ')}`);
+  };
   const prepare = async (due: Due, needsAlarms: boolean): Promise<void> => {
     const found = await batcher.run(sql.INSPECT, '', undefined, due);
     if (!found?.['states']) await batcher.run(sql.CREATE_TABLES, '', undefined, due);
@@ -25,6 +30,8 @@ export function postgresStore(pool: PostgresPool): ActorStore {
       await batcher.run(sql.CREATE_ALARMS, '', undefined, due).catch((cause) => {
         throw new Error(`cannot create the table hearsay_actor_alarms_v1: ${errorMessage(cause)}`, { cause });
       });
+    if (needsAlarms) await checkGrants(due, 'alarms');
+    if (needsAlarms && !found?.['tied']) await batcher.run(sql.TIE_ALARMS, '', undefined, due);
     isUtf8 = found?.['encoding'] === 'UTF8';
     hasAlarms ||= needsAlarms;
   };
@@ -68,11 +75,13 @@ export function postgresStore(pool: PostgresPool): ActorStore {
     async acquire(name, shard, count, timeoutMs) {
       const due = await begin(timeoutMs);
       if (!counts.has(name)) {
+        await checkGrants(due, 'sets', 'tokens', 'states');
         await batcher.run(sql.RECORD_COUNT, name, count, due);
         counts.set(name, Number((await batcher.run(sql.READ_COUNT, name, undefined, due))?.['count']));
       }
       if (counts.get(name) !== count)
         throw new Error(`the store has ${name} with count ${counts.get(name)}, not ${count}`);
+      // Each further round means that another host has acquired the shard meanwhile. The deadline ends the loop.
       for (;;) {
         const token = (await tokenOf(name, shard, due)) + 1;
         if (await batcher.run(sql.ADVANCE_TOKEN, name, { shard, token }, due)) return token;

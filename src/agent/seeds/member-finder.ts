@@ -1,11 +1,10 @@
 import { DEFAULT_PORT } from '../../cluster/input/resolve.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
+import { backoffMs } from '../../util/backoff.ts';
 
-/** The first pause between attempts, ms. While the agent is alone, the pause doubles with each attempt. */
-const FIRST_PAUSE_MS = 1000;
-/** The longest pause between attempts, ms. It is also the pause once the agent knows another member. */
-const PAUSE_MS = 60_000;
+/** The pause between attempts while the agent is alone. Once it knows another member, the pause is the longest. */
+const PAUSE = { firstMs: 1250, maxMs: 75_000 };
 /** Maximum number of addresses per join. A few suffice, because one member knows all others. */
 const ADDRESSES_PER_JOIN = 5;
 
@@ -26,7 +25,7 @@ export class MemberFinder {
   /** The last error message of each failing seed source, keyed by the source as it was configured. */
   readonly #problems = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
-  #pauseMs = FIRST_PAUSE_MS;
+  #failures = 0;
   readonly #ending = new AbortController();
 
   constructor(cluster: Cluster, log: FinderLog, sources: readonly Source[]) {
@@ -69,10 +68,9 @@ export class MemberFinder {
     await this.#join(shuffled(unknown).slice(0, ADDRESSES_PER_JOIN));
     if (this.#isStopped) return;
     const isAlone = this.#cluster.members().length === 1;
-    const pauseMs = isAlone ? this.#pauseMs : PAUSE_MS;
-    this.#pauseMs = isAlone ? Math.min(2 * pauseMs, PAUSE_MS) : FIRST_PAUSE_MS;
-    // Jitter, so that agents which started together do not stay synchronized.
-    this.#timer = setTimeout(() => void this.#attempt(), pauseMs * (0.75 + Math.random() / 2)).unref();
+    this.#failures = isAlone ? this.#failures + 1 : 0;
+    const pauseMs = backoffMs(PAUSE, isAlone ? this.#failures : Number.POSITIVE_INFINITY, Math.random());
+    this.#timer = setTimeout(() => void this.#attempt(), pauseMs).unref();
   }
 
   async #ask(source: Source): Promise<string[]> {

@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
+import { backoffMs } from '../../util/backoff.ts';
 
 /** How long one member may take to receive the writes, ms. */
 const COPY_MS = 500;
 /** Maximum number of attempts to copy the writes. An attempt has failed if no member has received them. */
 const ROUNDS = 3;
-/** Pause before a busy member is asked again, ms. */
-const BUSY_MS = 10;
+/** Pause before a busy member is asked again. */
+const BUSY_PAUSE = { firstMs: 10, maxMs: 100 };
 /** If the map has at most this many other members, each gets a copy. With more members, that would cost too much. */
 const ALL_MAX = 8;
 /**
@@ -100,10 +101,10 @@ export class WriteCopies {
   }
 
   async #exchange(peer: string, isOverdue: () => boolean): Promise<boolean> {
-    for (;;) {
+    for (let tries = 1; ; tries++) {
       const report = await this.#map.exchange(peer).catch(() => undefined);
       if (report?.problem !== 'busy' || isOverdue()) return report?.isComplete === true;
-      await sleep(BUSY_MS);
+      await sleep(backoffMs(BUSY_PAUSE, tries, Math.random()));
     }
   }
 }

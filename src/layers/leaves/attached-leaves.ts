@@ -233,6 +233,7 @@ export class AttachedLeaves {
     const channel = new LeafChannel(
       session,
       {
+        random: () => this.#port.random(),
         send: (body) => this.#port.send(from, body, BARE),
         take: (now, bytes) => {
           const frame = parseFrame(bytes);

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../util/backoff.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from './message.ts';
 import type { RetransmitTimeout } from './retransmit-timeout.ts';
@@ -44,6 +45,8 @@ interface Incoming {
 }
 
 export interface ChannelPort {
+  /** A random number from 0 to below 1. */
+  random(): number;
   /** Sends a packet to the other side. */
   send(body: Uint8Array): void;
   /** Called once for each frame that has arrived. */
@@ -153,7 +156,9 @@ export class LeafChannel {
   #proceed(nowMs: number, frame: Outgoing): void {
     if (frame.next > 0 && frame.next < Math.min(frame.count, frame.first + WINDOW)) frame.sentMs = nowMs;
     while (frame.next < Math.min(frame.count, frame.first + WINDOW)) this.#sendPart(frame, frame.next++);
-    frame.dueMs = nowMs + Math.min(REPEAT_MS_MAX, this.#timeout.waitMs(REPEAT_MS) * 2 ** frame.attempts);
+    // The first wait has no jitter, because it must cover the round trip.
+    const policy = { firstMs: this.#timeout.waitMs(REPEAT_MS), maxMs: REPEAT_MS_MAX };
+    frame.dueMs = nowMs + backoffMs(policy, frame.attempts + 1, frame.attempts > 0 ? this.#port.random() : 0);
     this.dueMs = Math.min(this.dueMs, frame.dueMs);
   }
 

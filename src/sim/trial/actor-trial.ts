@@ -6,6 +6,7 @@ import { type ActorFault, ActorRun } from '../chaos/actors/run.ts';
 import { SimulatedDatabase } from '../chaos/actors/simulated-database.ts';
 import { describeFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
+import { checkIdleAsync, leaseMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** At most HOSTS_MAX hosts run at the same time. QUORUM is a majority of that number. */
@@ -94,7 +95,12 @@ export async function runActorTrial(seed: number, options: TrialOptions = {}): P
     return new ActorProgram(cluster, setup, { ...port, store, actors, CallRefused });
   });
   const run = new ActorRun(testbed, database);
-  const error: unknown = await run.play(hosts, episodes).catch((thrown: unknown) => thrown);
+  // Each host polls for alarms every 2 s. The rest is for the two alarms that always fail.
+  const queries = { most: 1, count: () => database.operations };
+  const error: unknown = await run
+    .play(hosts, episodes)
+    .then(() => checkIdleAsync(simulation, { messages: 1 + leaseMessages(setup.options.quorum), queries }))
+    .catch((thrown: unknown) => thrown);
   for (const { name } of simulation.up) simulation.crash(name);
   const nodes = hosts.length;
   return {

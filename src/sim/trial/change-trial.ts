@@ -4,6 +4,7 @@ import { Prng } from '../../util/prng.ts';
 import { MESSAGE } from '../../wire/constants.ts';
 import { CRC_HEADER_BYTES } from '../../wire/packet.ts';
 import type { Simulation } from '../simulation.ts';
+import { checkIdleAsync, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** A cluster with default options, in which every member has a registry. */
@@ -102,7 +103,10 @@ export async function runChangeTrial(
   const setting = { ...draw(seed), ...defined(options.setting) };
   const { simulation, outcomeOf } = stage({ seed, history: 0 }, options);
   const trial = new ChangeTrial(simulation, setting, `m${seed}-`);
-  const error: unknown = await trial.run().catch((thrown: unknown) => thrown);
+  const error: unknown = await trial
+    .run()
+    .then(() => checkIdleAsync(simulation, { messages: 1 + relayMessages(setting.zones) }))
+    .catch((thrown: unknown) => thrown);
   const { costs, idlePackets, settleMs } = trial;
   const { members: nodes, loss } = setting;
   return {

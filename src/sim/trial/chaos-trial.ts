@@ -3,6 +3,7 @@ import { Prng } from '../../util/prng.ts';
 import { ChaosRun, MERGE_MS, REPAIR_MS } from '../chaos/run.ts';
 import { describeSchedule, drawSchedule, playSchedule, type Scale } from '../chaos/schedule.ts';
 import { SimulatedTestbed } from '../chaos/simulated-testbed.ts';
+import { checkIdleAsync } from './idle.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { stage } from './play.ts';
 
@@ -44,7 +45,9 @@ export async function runChaosTrial(seed: number, options: TrialOptions = {}): P
   const steps = drawSchedule(seed, scale);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
   const run = new ChaosRun(new SimulatedTestbed(simulation), seed);
-  const error: unknown = await playSchedule(run, steps, scale).catch((thrown: unknown) => thrown);
+  const error: unknown = await playSchedule(run, steps, scale)
+    .then(() => checkIdleAsync(simulation, { messages: 1 }))
+    .catch((thrown: unknown) => thrown);
   const nodes = scale.members;
   return {
     parameters: { seed, nodes, profile: 'fast', tuning: {}, lanNodes: [], clockRates: [], network: {}, faults: [] },

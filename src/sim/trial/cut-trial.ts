@@ -4,6 +4,7 @@ import { STATUS } from '../../wire/constants.ts';
 import { MajorityChecker } from '../checkers/majority.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
+import { checkIdleAsync, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** A minority is cut off from a cluster with default options, and returns. */
@@ -76,7 +77,10 @@ export async function runCutTrial(
   const { members: nodes, profile } = cut;
   const { simulation, outcomeOf } = stage({ seed, profile, history: 0 }, options);
   const trial = new CutTrial(simulation, cut, new Prng(seed));
-  const error: unknown = await trial.run().catch((thrown: unknown) => thrown);
+  const error: unknown = await trial
+    .run()
+    .then(() => checkIdleAsync(simulation, { messages: 1 + relayMessages(cut.zones) }))
+    .catch((thrown: unknown) => thrown);
   trial.end.abort();
   return {
     parameters: { seed, nodes, profile, tuning: {}, lanNodes: [], clockRates: [], network: {}, faults: [] },

@@ -85,6 +85,7 @@ export function runDetectorTrial(
 }
 
 class DetectorTrial {
+  readonly idle = { messages: 1 };
   healMs = 0;
   readonly #simulation: Simulation;
   readonly #setting: DetectorSetting;

@@ -97,6 +97,8 @@ export function runMapTrial(seed: number, options: MapTrialOptions = {}): TrialR
 }
 
 class MapTrial implements Playable {
+  /** An exchange of equal replicas has two messages. */
+  readonly idle = { messages: 3 };
   healMs = 0;
   /** A human-readable log of the trial: its random parameters, then its events. */
   readonly story: string[] = [];

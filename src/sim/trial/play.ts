@@ -2,6 +2,7 @@ import type { BackendName } from '../../kernels/contract.ts';
 import { HASH_START, hash32, hashBytes } from '../../util/hash.ts';
 import type { SimulationOptions } from '../options.ts';
 import { Simulation } from '../simulation.ts';
+import { checkIdle, type IdleBudget } from './idle.ts';
 import type { TrialParameters } from './parameters.ts';
 
 /** A scenario that can be run on a simulated cluster. */
@@ -10,6 +11,8 @@ export interface Playable {
   run(): void;
   /** Virtual time until the healed cluster agreed, ms. */
   readonly healMs: number;
+  /** The traffic to which the cluster must return. Absent in a trial that has a stricter check of its own. */
+  readonly idle?: IdleBudget;
   /** The final state, which goes into the digest in addition to the trace. */
   endState?(): Iterable<string>;
 }
@@ -69,6 +72,7 @@ export function play<Trial extends Playable>(
   let error: unknown;
   try {
     trial.run();
+    if (trial.idle) checkIdle(simulation, trial.idle);
   } catch (thrown) {
     error = thrown;
   }

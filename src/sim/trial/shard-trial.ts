@@ -4,6 +4,7 @@ import type { LedgerEntry, ShardSetup } from '../chaos/shards/ledger.ts';
 import { ShardProgram } from '../chaos/shards/program.ts';
 import { ShardRun } from '../chaos/shards/run.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
+import { checkIdleAsync, leaseMessages, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** The maximum number of hosts that run at once. QUORUM is a majority of that number. */
@@ -76,7 +77,12 @@ export async function runShardTrial(seed: number, options: TrialOptions = {}): P
     (name) => zoneOf(name, zones),
   );
   const run = new ShardRun(testbed, setup);
-  const error: unknown = await run.play(hosts, episodes).catch((thrown: unknown) => thrown);
+  const error: unknown = await run
+    .play(hosts, episodes)
+    .then(() =>
+      checkIdleAsync(simulation, { messages: 1 + leaseMessages(setup.options.quorum) + relayMessages(zones) }),
+    )
+    .catch((thrown: unknown) => thrown);
   for (const { name } of simulation.up) simulation.crash(name);
   const nodes = hosts.length;
   return {

@@ -6,6 +6,7 @@ import { encodeTags } from '../../wire/tags.ts';
 import { zoneTags } from '../../wire/zone.ts';
 import type { Rule } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
+import { type IdleBudget, relayMessages } from './idle.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
@@ -92,6 +93,10 @@ class ZoneTrial implements Playable {
     this.#prng = prng;
     this.#loss = parameters.loss;
     this.story.push(JSON.stringify(parameters));
+  }
+
+  get idle(): IdleBudget {
+    return { messages: 1 + relayMessages(this.#parameters.sizes.length) };
   }
 
   run(): void {

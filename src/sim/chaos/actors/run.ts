@@ -17,9 +17,12 @@ const START_MS = 2;
 /** The actor key whose database row is locked during a `lock` fault. */
 export const LOCKED_KEY = walletKey(0);
 
+/** The faults that need real servers: the synchronous standby is away, or takes over from the primary. */
+const STANDBY_FAULTS = ['stalledStandby', 'switchover'] as const;
+
 export interface DatabaseFault extends Omit<HostFault, 'kind'> {
   /** `databaseCut` drops all packets between the database and `hosts`. The other kinds do not use `hosts`. */
-  readonly kind: 'databaseCut' | 'powerLoss' | 'lock';
+  readonly kind: 'databaseCut' | 'powerLoss' | 'lock' | (typeof STANDBY_FAULTS)[number];
 }
 
 export interface StartFault extends Omit<HostFault, 'kind'> {
@@ -149,7 +152,7 @@ export class ActorRun {
     const pairs = await this.#testbed.call(this.hosts.oldest, 'placement');
     const lockedShard = pairs[0]?.shards[0] as number;
     const isTouched = ({ shards, owners }: (typeof pairs)[number]): boolean => {
-      if (!fault || more.length > 0 || fault.kind === 'cut' || fault.kind === 'powerLoss' || isOfStart(fault))
+      if (!fault || more.length > 0 || ['cut', 'powerLoss', ...STANDBY_FAULTS].includes(fault.kind) || isOfStart(fault))
         return true;
       if (fault.kind === 'lock') return shards.includes(lockedShard);
       const isPlanned = fault.kind === 'join' || fault.kind === 'leave' || fault.kind === 'restart';
@@ -160,7 +163,7 @@ export class ActorRun {
 }
 
 function isOfDatabase(fault: ActorFault): fault is DatabaseFault {
-  return fault.kind === 'databaseCut' || fault.kind === 'powerLoss' || fault.kind === 'lock';
+  return ['databaseCut', 'powerLoss', 'lock', ...STANDBY_FAULTS].includes(fault.kind);
 }
 
 function isOfStart(fault: ActorFault): fault is StartFault {

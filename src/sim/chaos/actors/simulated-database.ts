@@ -9,6 +9,8 @@ const LOCK_RETRY_MS = 250;
 
 /** A memoryStore() behind a network with latency, and with the faults of a database server. */
 export class SimulatedDatabase implements Database {
+  /** The number of operations that hosts have begun. */
+  operations = 0;
   readonly #store = memoryStore() as Required<AlarmStore>;
   readonly #faults = new Set<DatabaseFault>();
   readonly #prng: Prng;
@@ -39,6 +41,7 @@ export class SimulatedDatabase implements Database {
       throw new Error('the connection was lost');
     };
     const remote = async <T>(operation: () => Promise<T>): Promise<T> => {
+      this.operations++;
       await travel();
       const result = await operation();
       await travel();

@@ -1,0 +1,87 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
+
+/** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
+const WAITING_MAX = 65_536;
+/** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
+const STARTS_PER_TURN = 256;
+
+interface StartPort {
+  soon(run: () => void): void;
+  /** Runs the alarm of a key. `done` is called when the run has committed, failed or was refused. */
+  start(key: string, done: () => void): void;
+}
+
+/** The alarms of one kind, each with the function that reports its end. */
+class Lane {
+  /** The oldest first. */
+  readonly waiting = new Map<string, () => void>();
+  readonly running = new Map<string, () => void>();
+}
+
+/**
+ * Limits how many alarms of a host run at once, because their handlers share the database and the process with calls.
+ * Retries get at most half of the places, so handlers that keep hanging cannot starve the others.
+ */
+export class StartQueue {
+  readonly #max: number;
+  readonly #port: StartPort;
+  readonly #first = new Lane();
+  readonly #retries = new Lane();
+  /** The keys whose last attempt on this host has failed. */
+  readonly #failed = new BoundedMap<string, true>(WAITING_MAX);
+  #isPlanned = false;
+
+  constructor(max: number, port: StartPort) {
+    this.#max = max;
+    this.#port = port;
+  }
+
+  /** Resolves when the run has ended, or at once if the key is here already or the queue is full. */
+  run(key: string): Promise<void> {
+    const lanes = [this.#first, this.#retries];
+    const isKnown = lanes.some(({ waiting, running }) => waiting.has(key) || running.has(key));
+    if (isKnown || this.#first.waiting.size + this.#retries.waiting.size >= WAITING_MAX) return Promise.resolve();
+    return new Promise((resolve) => {
+      (this.#failed.has(key) ? this.#retries : this.#first).waiting.set(key, resolve);
+      this.#plan();
+    });
+  }
+
+  /** Frees the place of a handler that has ended. Its commit needs none. */
+  release(key: string, hasFailed: boolean): void {
+    if (hasFailed) this.#failed.set(key, true);
+    else this.#failed.delete(key);
+    this.#first.running.delete(key);
+    this.#retries.running.delete(key);
+    this.#plan();
+  }
+
+  #nextLane(): Lane | undefined {
+    const [first, retries] = [this.#first, this.#retries];
+    if (first.running.size + retries.running.size >= this.#max) return undefined;
+    if (retries.waiting.size > 0 && 2 * retries.running.size < this.#max) return retries;
+    return first.waiting.size > 0 ? first : undefined;
+  }
+
+  #plan(): void {
+    if (this.#isPlanned || !this.#nextLane()) return;
+    this.#isPlanned = true;
+    this.#port.soon(() => {
+      for (let left = STARTS_PER_TURN, lane = this.#nextLane(); lane && left > 0; left--, lane = this.#nextLane())
+        this.#start(lane);
+      this.#isPlanned = false;
+      this.#plan();
+    });
+  }
+
+  #start({ waiting, running }: Lane): void {
+    const [key, resolve] = waiting.entries().next().value as [string, () => void];
+    waiting.delete(key);
+    running.set(key, resolve);
+    this.#port.start(key, () => {
+      if (running.get(key) === resolve) running.delete(key);
+      this.#plan();
+      resolve();
+    });
+  }
+}
