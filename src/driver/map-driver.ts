@@ -1,13 +1,8 @@
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
+import type { Holders } from '../state/replication/map-directory.ts';
 import { isLiving, type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
-import {
-  type Holders,
-  type MapProblems,
-  Replicator,
-  type ReplicatorOptions,
-  type StateMessage,
-} from '../state/replicator.ts';
+import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */

@@ -428,7 +428,7 @@ export class Copies {
     const { answer } = this.#callbacks;
     if (!answer) throw new Error('the host has no `answer`');
     // An alarm (HostPort.call()) passes the interceptors later, so that their failures count as its own.
-    const isAlarm = typeof given === 'object' && this.#callbacks[ACTOR_HOOKS] !== undefined;
+    const isAlarm = typeof given === 'object' && !ArrayBuffer.isView(given);
     if (port.interceptors.isEmpty || isAlarm) return answer(value, { key, data, from, headers });
     const call = { side: 'owner', name, key, from, headers: { ...headers } } as const;
     return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));

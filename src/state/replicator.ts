@@ -1,4 +1,5 @@
 import type { MapRecords } from '../kernels/contract.ts';
+import { BoundedMap } from '../util/bounded-map.ts';
 import { bytesOf, concatBytes } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Fifo } from '../util/fifo.ts';
@@ -12,18 +13,20 @@ import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
+import { ExchangeGate } from './replication/exchange-gate.ts';
 import type { HandoverOutcome } from './replication/handover.ts';
 import {
   DIRECTORY,
   DIRECTORY_LIMITS,
   DIRECTORY_OPTIONS,
+  type Holders,
   MAPS_MAX,
   MapDirectory,
   RESERVED_MAPS,
   SERVICES_MAP,
 } from './replication/map-directory.ts';
 import { isReachable, type Peer } from './replication/peers.ts';
-import { type PeerChange, Replica } from './replication/replica.ts';
+import { type PeerChange, Replica, type ReplicaNode } from './replication/replica.ts';
 import type { Announced } from './replication/replica-peers.ts';
 import { checkLimits, type MapLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
@@ -33,6 +36,7 @@ import { generationOf, nodeOf } from './store/record.ts';
 const MAP_NAME_BYTES_MAX = 255;
 /** Maximum number of maps that one call of tick() or work() serves, so that a burst cannot block the program. */
 const MAPS_PER_TURN = 32;
+const HOLDERS_CACHED = 256;
 /** The maps that most members have. Their routine exchanges are left to the ring (ReplicaOptions.reliesOnRing). */
 const BUILT_IN_MAPS: readonly string[] = [DIRECTORY, SERVICES_MAP, 'hearsay.shards'];
 
@@ -93,16 +97,6 @@ export interface ReplicatorOptions extends MapProblems {
   readonly remote?: (from: string, body: Uint8Array) => boolean;
 }
 
-/** What a node knows about the members that have a map. */
-export interface Holders {
-  /** The members that have announced it: those of our zone first, and then by how long they have had it. */
-  readonly announced: readonly string[];
-  /** The members of older releases, which may have any map. */
-  readonly older: readonly Peer[];
-  /** False while the announcements are still being fetched. */
-  readonly isFetched: boolean;
-}
-
 /** A map that is open, or that is closed and still being handed over. */
 interface OpenMap {
   readonly map: ReplicatedMap;
@@ -137,6 +131,9 @@ export class Replicator {
   #directory: MapDirectory | undefined;
   /** True while something waits for the directory. The registry's map does not. */
   #needsDirectory = false;
+  /** The results of holdersOf(), which are valid until a peer or an announcement changes. */
+  readonly #holders = new BoundedMap<string, Holders>(HOLDERS_CACHED);
+  readonly #gate = new ExchangeGate();
   #lastId = 0;
   #isClosed = false;
   /** True once any peer exchanges map checksums with us in ring heartbeats (`Peer.isRepaired`). */
@@ -205,6 +202,7 @@ export class Replicator {
     // With the same PRNG seed, the directory and the first map send their first records together, in one packet.
     const { map } = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, first ?? DIRECTORY, announced);
     map.onChange(({ owner = '', key }) => {
+      this.#holders.delete(key);
       const [peer, open] = [this.#peers.get(owner), this.#maps.get(key)];
       if (peer && open) this.#touch(open).replica.notePeers(this.#options.now(), [[peer, peer]]);
     });
@@ -216,14 +214,9 @@ export class Replicator {
   holdersOf(name: string): Holders {
     const directory = this.#openDirectory();
     this.#fetchDirectory();
-    const peers = [...this.#peers.values()].filter(isReachable);
-    const older = peers.filter(({ announces }) => !announces);
-    const announced = peers
-      .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: directory.openedMs(peer, name) ?? Number.NaN }))
-      .filter(({ ms }) => Number.isFinite(ms))
-      .sort((a, b) => a.far - b.far || a.ms - b.ms || (a.peer.name < b.peer.name ? -1 : 1))
-      .map(({ peer }) => peer.name);
-    return { announced, older, isFetched: directory.isFetched || older.length === peers.length };
+    const holders = this.#holders.get(name) ?? directory.holdersOf(name, this.#peers.values());
+    this.#holders.set(name, holders);
+    return holders;
   }
 
   /** Sends a NOTE.remote. */
@@ -236,6 +229,15 @@ export class Replicator {
     const wake = (): void => void this.#touch(open);
     const reliesOnRing = BUILT_IN_MAPS.includes(name);
     const slowdownMax = (): number => (reliesOnRing ? 1 : Math.ceil(this.#maps.size / CHECKSUMS_MAX));
+    const admit: ReplicaNode['admit'] = (peer, start) => {
+      const run = (done: () => void): void => {
+        wake();
+        start(now(), done);
+      };
+      // The built-in maps do not queue behind those of the program.
+      if (reliesOnRing) run(() => {});
+      else this.#gate.enter(peer, open, run);
+    };
     const nowMs = now();
     const store = new MapStore({
       node,
@@ -271,7 +273,7 @@ export class Replicator {
     const replica: Replica = new Replica(
       nowMs,
       store,
-      { clock: this.#clock, peers: this.#peers, announced, slowdownMax },
+      { clock: this.#clock, peers: this.#peers, announced, slowdownMax, admit },
       { ...options, reliesOnRing },
       new Prng((this.#options.seed ^ hash(seed)) >>> 0),
       (peers, kind, body, isReliable, ticket, isDense) => {
@@ -316,6 +318,7 @@ export class Replicator {
     else this.#byId.delete(id);
     this.#maps.delete(map.name);
     for (const maps of [this.#active, this.#unscheduled, this.#due]) maps.delete(open);
+    this.#gate.forgetMap(open);
     replica.close(this.#options.now());
     open.handedOver?.();
     if (this.#isClosed) return;
@@ -348,6 +351,7 @@ export class Replicator {
   /** Adds these peers, or updates them. */
   setPeers(nowMs: number, peers: readonly Peer[]): void {
     const changes: PeerChange[] = [];
+    this.#holders.clear();
     for (const peer of peers) {
       const { name } = peer;
       if (name === this.#options.node) continue;
@@ -355,6 +359,7 @@ export class Replicator {
       changes.push([peer, this.#peers.get(name)]);
       if (peer.isAbsent) this.#peers.delete(name);
       else this.#peers.set(name, peer);
+      if (!isReachable(peer)) this.#gate.forgetPeer(name);
       this.#clock.notePeer(name, isReachable(peer));
     }
     for (const { replica } of this.#touchAll()) replica.notePeers(nowMs, changes);
@@ -463,6 +468,7 @@ export class Replicator {
     this.#needsDirectory = !directory.isFetched;
     this.#unscheduled.add(open);
     if (!directory.isFetched) return;
+    this.#holders.clear();
     // The copy marks the change as no new announcement, which would override what the peer's messages have shown.
     const changes = Array.from(this.#peers.values(), (peer): PeerChange => [peer, { ...peer }]);
     for (const { replica } of this.#touchAll()) replica.notePeers(nowMs, changes);

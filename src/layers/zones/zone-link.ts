@@ -3,6 +3,8 @@ import type { ZoneLinkReport } from './message.ts';
 
 /** A zone is silent when nobody has heard from it for this long, ms. */
 const SILENT_MS = 3000;
+/** The relays notice an outage within this time, ms. */
+const NOTICED_MS = 3 * SILENT_MS;
 /** If the member lists of two zones differ for less than this time, we assume that an update is still in flight, ms. */
 const DIFFERENCE_MS = 1000;
 /**
@@ -108,7 +110,7 @@ export class ZoneLink {
     return {
       linkEpoch: this.linkEpoch,
       roundTripMs: this.roundTripMs,
-      lagMs: this.isLost ? nowMs - this.lostMs + SILENT_MS : isEqual ? 0 : nowMs - this.#equalMs,
+      lagMs: isEqual ? 0 : nowMs - this.#equalMs,
       sent,
       received,
       sentPerSecond: inSecond(sent - first.sent),
@@ -146,11 +148,15 @@ export class ZoneLink {
 
   /** Adopts the start of an outage from a relay's report, because the outage may be older than this process. */
   onReported(nowMs: number, { linkEpoch, lagMs }: ZoneLinkReport): void {
-    if (this.isLost && linkEpoch === this.linkEpoch) this.lostMs = Math.min(this.lostMs, nowMs - lagMs + SILENT_MS);
+    if (!this.isLost || linkEpoch !== this.linkEpoch) return;
+    this.#equalMs = Math.min(this.#equalMs, nowMs - lagMs);
+    this.lostMs = Math.min(this.lostMs, this.#equalMs + NOTICED_MS);
   }
 
   setEpoch(nowMs: number, linkEpoch: number): void {
     this.lostMs = nowMs;
+    // The lag of a lost zone tells other relays the age of the outage, so it must not include an earlier difference.
+    if (linkEpoch % 2 === 1) this.#equalMs = Math.max(this.#equalMs, nowMs - NOTICED_MS);
     this.linkEpoch = linkEpoch;
     // Exchange member lists soon, because many updates were probably missed while the zone was unreachable.
     this.exchangeSoon(nowMs);

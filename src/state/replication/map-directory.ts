@@ -4,7 +4,7 @@ import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { checkLimits } from '../store/limits.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
-import type { Peer } from './peers.ts';
+import { isReachable, type Peer } from './peers.ts';
 
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
 export const DIRECTORY = 'hearsay.maps.2';
@@ -25,6 +25,16 @@ export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 64, ownRecords: 4 * MA
 
 const FLAG_LOCAL = 1;
 const NOT_OPEN = new Uint8Array(0);
+
+/** What a node knows about the members that have a map. */
+export interface Holders {
+  /** The members that have announced it: those of our zone first, and then by how long they have had it. */
+  readonly announced: readonly string[];
+  /** The members of older releases, which may have any map. */
+  readonly older: readonly Peer[];
+  /** False while the announcements are still being fetched. */
+  readonly isFetched: boolean;
+}
 
 /**
  * Records which member has which maps. The directory is itself a replicated map, so an announcement is sent once,
@@ -59,6 +69,17 @@ export class MapDirectory {
     const key = keyOf(this.#store.node, map);
     if (map === SERVICES_MAP) this.#store.overwrite(key, NOT_OPEN);
     else this.#store.remove([key]);
+  }
+
+  holdersOf(map: string, all: Iterable<Peer>): Holders {
+    const peers = [...all].filter(isReachable);
+    const older = peers.filter(({ announces }) => !announces);
+    const announced = peers
+      .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: this.openedMs(peer, map) ?? Number.NaN }))
+      .filter(({ ms }) => Number.isFinite(ms))
+      .sort((a, b) => a.far - b.far || a.ms - b.ms || (a.peer.name < b.peer.name ? -1 : 1))
+      .map(({ peer }) => peer.name);
+    return { announced, older, isFetched: this.isFetched || older.length === peers.length };
   }
 
   /**

@@ -55,6 +55,8 @@ export interface ReplicaNode {
   readonly announced: Announced;
   /** By how much a map that does not change may stretch its intervals (see Routine). */
   slowdownMax(): number;
+  /** Runs an exchange that nobody waits for, now or when it is its turn (see ExchangeGate). */
+  admit(peer: string, start: (nowMs: number, done: () => void) => void): void;
 }
 
 /** A peer that has changed, and its previous state. */
@@ -115,6 +117,7 @@ export class Replica {
   #exchangeAtMs: number;
   readonly #routine: Routine;
   readonly #slowdownMax: () => number;
+  readonly #admit: ReplicaNode['admit'];
   #collectedMs: number;
   /** The checksum after the last work(). */
   #checksum = 0;
@@ -146,7 +149,7 @@ export class Replica {
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers, announced, slowdownMax }: ReplicaNode,
+    { clock, peers, announced, slowdownMax, admit }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
@@ -159,6 +162,7 @@ export class Replica {
     this.#send = send;
     this.#routine = new Routine(options.intervalMs, prng);
     this.#slowdownMax = slowdownMax;
+    this.#admit = admit;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
       send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
       overflowed: () => this.#exchangeSoon(),
@@ -259,7 +263,8 @@ export class Replica {
       const hadMap = replicaPeers.update(name, before);
       this.#collector.notePeer(nowMs, peer, hadMap);
       if (hadMap !== replicaPeers.has(name)) this.#routine.noteChange(nowMs);
-      isReunion ||= replicaPeers.has(name) && before !== undefined && !isReachable(before);
+      // After a long absence, the peer's announcement of this map has expired here, and returns later than the peer.
+      isReunion ||= replicaPeers.mayShare(name) && before !== undefined && !isReachable(before);
       this.#owners.notePeer(nowMs, name, before?.isLive === true);
     }
     this.spreader.followZones();
@@ -447,9 +452,14 @@ export class Replica {
     this.#initialSync.wait(done);
   }
 
-  /** Compares with a member now, unless such an exchange is already running. */
+  /** Compares with a member: with `report` now, and otherwise in its turn, unless such an exchange is running. */
   exchange(nowMs: number, peer: string, report?: Reported, mode: ExchangeMode = this.#options.mode): void {
-    if (!report && this.#exchanges.hasExchangeWith(peer)) return;
+    if (report) this.#begin(nowMs, peer, report, mode);
+    else if (!this.#exchanges.hasExchangeWith(peer))
+      this.#admit(peer, (atMs, done) => this.#begin(atMs, peer, done, mode));
+  }
+
+  #begin(nowMs: number, peer: string, report: Reported, mode: ExchangeMode): void {
     const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
     this.#wantsFull = false;
     this.stats.exchanges++;
@@ -488,7 +498,10 @@ export class Replica {
    * Takes over the shared records of a replica that was closed, and whose handover this one cuts short. They arrive
    * after the current turn, like the records of another member, so that the program's listeners see them.
    */
-  inherit({ store }: Replica): void {
+  inherit(closed: Replica): void {
+    const { store } = closed;
+    // A zone's map and the cluster's map of the same name are different maps.
+    if (closed.#options.isLocal !== this.#options.isLocal) return;
     this.#inherited = Array.from(store.all(), (slot) => copyEntry(store.read(slot))).filter(
       ({ key }) => key[0] !== SPACE.own && key[0] !== SPACE.horizon,
     );

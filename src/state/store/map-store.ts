@@ -267,6 +267,9 @@ export class MapStore implements ReconcileStore {
     if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
       return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {
+      // An expired horizon leaves no tombstone, so members that drop it at different moments
+      // would pass it around for ever.
+      if (key.space === SPACE.horizon && hasEnded(entry, wallMs)) return this.#cover(entry);
       if (this.tombstones.isObsolete(entry)) return 'obsolete';
       if (this.#awaken(entry)) return this.#cover(entry);
     } else {

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { Replicator } from '../../../src/state/replicator.ts';
+import { recordKey, SPACE } from '../../../src/state/store/record.ts';
+import { bytesOf } from '../../../src/util/bytes.ts';
 
 it('a map asks for a tick each second only while a value can expire', () => {
   let nowMs = 0;
@@ -27,4 +29,13 @@ it('a map asks for a tick each second only while a value can expire', () => {
   expect(changes).toEqual(['set', 'set', 'expire']);
   ticksIn(300_000);
   expect(ticksIn(60_000)).toBeLessThan(20);
+});
+
+it('a checksum of tombstones that has expired here is not taken from a member whose clock is behind', () => {
+  const open = (node, wallMs) =>
+    new Replicator({ node, now: () => 0, wallMs: () => wallMs, seed: 1, wake() {} }).open('m');
+  const [behind, ahead] = [open('a', 1000), open('b', 1300)];
+  const key = recordKey(SPACE.horizon, new Uint8Array(0), bytesOf('a'));
+  behind.store.overwrite(key, Uint8Array.of(1), 1200);
+  expect(ahead.store.apply(0, [behind.record(key)], [])).toMatchObject({ applied: 0, stale: 1 });
 });

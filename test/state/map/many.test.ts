@@ -43,6 +43,18 @@ it(
   },
 );
 
+it('100 maps open 32 exchanges at a time with a member that is blocked, and catch up afterwards', async () => {
+  const { sim, clusters } = await programs(['a', 'b']);
+  for (const i of range(100)) clusters[0].map(`m${i}`).set('k', 'v');
+  await sim.runAsync(2000);
+  sim.block('a', 3000);
+  const maps = range(100).map((i) => clusters[1].map(`m${i}`));
+  await sim.runAsync(2000);
+  expect(maps.filter(({ stats }) => stats.exchanges > 0)).toHaveLength(32);
+  await sim.runAsync(2000);
+  expect(maps.filter((map) => map.has('k'))).toHaveLength(100);
+});
+
 it('an idle registry starts no exchanges, and a member without it is not taken for a holder', async () => {
   const { sim, clusters, start } = await programs(['a', 'b', 'c']);
   for (const cluster of clusters) await cluster.registry().register({ name: 'web', port: 80 });
