@@ -345,7 +345,9 @@ class LoadFleet implements Stage {
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => {
       this.#resetCounters();
-      return samples.every(({ lateness }) => lateness.mean <= LATE_MS_MAX);
+      // A thread that is too busy to fire any timer reports no lateness, but it still lists the killed spares.
+      const { live } = this.#killedNodes;
+      return samples.every(({ lateness, view }) => lateness.mean <= LATE_MS_MAX && view.max <= live);
     });
   }
 
