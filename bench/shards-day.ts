@@ -34,7 +34,10 @@ async function deployAndServe(hosts: string[]): Promise<void> {
   const endMs = sim.nowMs + 3_600_000 / DEPLOYS_PER_HOUR;
   for (const old of hosts.splice(0)) {
     hosts.push(await startHost());
+    const streams = [...sim.node(old).streams];
     await sim.cluster(old).leave({ rejectOnLoss: true });
+    // Close its sockets, as an operating system would. An open simulated stream keeps both of its processes in memory.
+    for (const stream of streams) stream.end();
     // A simulation keeps the parts of an ended process for inspection. They are no member's memory.
     const parts = ['driver', 'engine', 'kernels', 'rejoiner', 'maps'];
     await sim.runAsync(CALL_PAUSE_MS);

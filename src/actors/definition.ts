@@ -7,7 +7,7 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 
 const MAILBOX = 1024;
 const COUNT = 256;
-const ALARM_CONCURRENCY = 64;
+const ALARM_CONCURRENCY = 128;
 const STORED_IDLE_MS = 300_000;
 /**
  * The default `takeoverMs` for actors without a store. Their state is lost when another host takes over, so the wait

@@ -109,7 +109,7 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
    * minutes.
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
-  /** Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. Default 64. */
+  /** Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. Default 128. */
   readonly alarmConcurrency?: number | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
   readonly store?: ActorStore | AlarmStore | undefined;

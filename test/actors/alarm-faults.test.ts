@@ -26,7 +26,7 @@ async function start(hosts, options) {
 }
 
 test.each([
-  [undefined, 64],
+  [undefined, 128],
   [3, 3],
 ])('with alarmConcurrency %s, %i handlers of a burst run at once, and each once', async (alarmConcurrency, most) => {
   const seen = { running: 0, most: 0, runs: 0 };
