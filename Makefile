@@ -183,7 +183,7 @@ maps: build ## Maps in use, simulated: size after a week, time of a write, stead
 many-maps: build ## Two members with 10 to 1,000 maps: CPU and memory to replicate them, CPU per write (4 minutes)
 	@$(NODE_TS) --expose-gc bench/state/many-maps.ts
 
-shards-day: build ## A simulated day of actors with deploys; fails when the heap or the traffic grows (2 minutes)
+shards-day: build ## A simulated day of actors with deploys; fails when the heap or the traffic grows (5 minutes)
 	@$(NODE_TS) --expose-gc bench/shards-day.ts
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)

@@ -5,7 +5,7 @@ import { type AlarmContext, actors, memoryStore } from '../src/actors/index.ts';
 import { Simulation } from '../src/sim/index.ts';
 
 const HOURS = 24;
-/** Caches and compiled code have their size by then, and members forget an ended host after an hour. */
+/** Caches and compiled code have their size by then. */
 const WARM_HOURS = 6;
 const DEPLOYS_PER_HOUR = 2;
 const CALL_PAUSE_MS = 10_000;

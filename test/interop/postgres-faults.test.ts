@@ -42,7 +42,7 @@ beforeAll(async () => {
   server = await startPostgres();
   admin = poolOf();
   await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
-  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'untied'])
+  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'untied', 'small'])
     await admin.query(`CREATE DATABASE ${name}`);
   await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
   await admin.query('CREATE ROLE app LOGIN');
@@ -144,6 +144,22 @@ test('a commit reads no other rows of a set that the statistics do not know', { 
   await Promise.all([store.loadActor('second', 'k2'), store.nextAlarms('second', [0], 1, 3)]);
   const rows = [...JSON.stringify(plans).matchAll(/"(?:Actual Rows|Rows Removed by [\w ]+)":(\d+)/g)];
   expect([plans.length, Math.max(...rows.map(([, count]) => Number(count)))]).toEqual([6, 3]);
+});
+
+test('a burst of alarms does not scan the states, although they were few at first', { timeout: 120_000 }, async () => {
+  const pool = poolOf('small', { max: 1, idleTimeoutMillis: 0 });
+  const store = patient(postgresStore(pool));
+  const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 0, dueAt: 1 } };
+  const token = await store.acquire('a', 0, 1);
+  const fill = (count) => store.commitActors('a', 0, token, new Map(range(count).map((i) => [`k${i}`, actor])));
+  await fill(1);
+  await pool.query('ANALYZE');
+  await fill(20);
+  await pool.query('BEGIN');
+  await fill(1000);
+  const scans = await pool.query(`SELECT seq_scan FROM pg_stat_xact_user_tables WHERE relname LIKE '%states_v1'`);
+  await pool.query('ROLLBACK');
+  expect(Number(scans.rows[0].seq_scan)).toBeLessThan(100);
 });
 
 test('acquire() waits in one try for the commit of an owner that keeps committing', { timeout: 120_000 }, async () => {

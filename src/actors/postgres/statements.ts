@@ -9,6 +9,11 @@ const LOCK_MS = 20;
 const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
 const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
 /**
+ * A condition that makes the checks of the alarms' foreign key use an index. A connection caches their plans, so a scan
+ * that was chosen for a small table would be repeated for each row of a later burst.
+ */
+const BY_INDEX = `(SELECT set_config('enable_seqscan', 'off', true)) IS NOT NULL`;
+/**
  * A condition that fails the statement on a read-only server. After a switchover, the pool may still hold connections
  * to a standby, whose rows are stale.
  */
@@ -247,7 +252,7 @@ const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => 
     WITH fence AS (
       SELECT i, shard FROM hearsay_actor_tokens_v1 AS tokens
       JOIN unnest($2::integer[], $3::bigint[]) WITH ORDINALITY AS given (shard, token, i) USING (shard, token)
-      WHERE name = $1 AND ${IMPATIENT} ORDER BY shard FOR SHARE OF tokens),
+      WHERE name = $1 AND ${IMPATIENT} AND ${BY_INDEX} ORDER BY shard FOR SHARE OF tokens),
     changes AS (
       SELECT $1 AS name, sha256(decode(hashed, 'base64')) AS key_hash, *
       FROM unnest($4::bigint[], $5::text[], $6::text[], $7::integer[], $8::text[]${alarms.arrays})
