@@ -3,7 +3,7 @@
 /** The documented ones, by their module below src/. */
 export const SUPPORTING: Readonly<Record<string, string>> = {
   'actors/host': 'ActorsCluster',
-  'cluster/bridge/event-outbox': 'EventStats',
+  'cluster/runtime/event-outbox': 'EventStats',
   'cluster/features/requests': 'Answer',
   'cluster/features/zones': 'ZoneLinkTraffic',
   'kernels/contract': 'BackendName',

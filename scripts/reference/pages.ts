@@ -26,7 +26,11 @@ export const PAGES: readonly Page[] = [
   main('services', /^\.\/registry\//, 'service discovery'),
   main('shards', /shards|alarm/, 'shards and singletons'),
   main('maps', /^\.\/state\/|features\/map/, 'replicated maps'),
-  main('admin', /admin|key|stats|suspicion|calls\/|latency/, 'diagnostics, statistics and keys'),
+  main(
+    'admin',
+    /admin|key|stats|suspicion|calls\/|latency|program-report|topic-counters|warning-log/,
+    'diagnostics, statistics and keys',
+  ),
   main('layers', /protocol\/layer/, 'protocol plugins'),
   main('transport', /^\.\/transport\/|address/, 'transports, addresses and fault injection'),
   main('errors', /util\/errors/, 'errors and their codes'),
