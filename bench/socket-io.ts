@@ -56,7 +56,11 @@ const redis = spawn('redis-server', redisArgs, { stdio: 'ignore' });
 try {
   await once(redis, 'spawn');
   await project.install();
-  const contenders = [await startContender(undefined), await startContender(redisPort)];
+  const contenders = [
+    await startContender('publish'),
+    await startContender('broadcast'),
+    await startContender(redisPort),
+  ];
   for (const contender of contenders) await measure(contender, WARM_UP);
   for (let round = 0; round < ROUNDS; round++)
     for (const contender of contenders)
@@ -70,14 +74,14 @@ try {
   if (redis.pid !== undefined) await stopChild(redis);
 }
 
-/** With a port the servers use the Redis there, else hearsay. */
-async function startContender(port: number | undefined): Promise<Contender> {
+/** With a port the servers use the Redis there, else hearsay with this `via`. */
+async function startContender(carrier: number | string): Promise<Contender> {
   const servers: Remote[] = [];
   const ports: number[] = [];
   let seed = '';
   for (let i = 0; i < 3; i++) {
     const server = project.remote(process.execPath, { SEED: seed });
-    const started = await server.call(serve, `io-${i}`, port);
+    const started = await server.call(serve, `io-${i}`, carrier);
     seed ||= started.address;
     server.child.stderr?.pipe(process.stderr);
     servers.push(server);
@@ -91,26 +95,26 @@ async function startContender(port: number | undefined): Promise<Contender> {
     for (const socket of state.sockets) if (!socket.connected) await new Promise((up) => socket.once('connect', up));
   }, ports.slice(1));
   while ((await sender.call(async ({ io }) => (await io.in('room').fetchSockets()).length)) < 2);
-  const pids = [...servers.map(({ child }) => child.pid), ...(port ? [redis.pid] : [])] as number[];
+  const pids = [...servers.map(({ child }) => child.pid), ...(carrier === redisPort ? [redis.pid] : [])] as number[];
   return { sender, clients, pids, results: { light: [], steady: [], flood: [] } };
 }
 
 /** Runs in a server's process. */
-async function serve(state: Untyped, name: string, port: number | null) {
+async function serve(state: Untyped, name: string, carrier: number | string) {
   const http = (await state.load('node:http')).createServer();
   await new Promise((resolve) => http.listen(0, '127.0.0.1', resolve));
   state.io = new (await state.load('socket.io')).Server(http);
   let address = '';
-  if (port) {
+  if (typeof carrier === 'number') {
     // By default a command that waits for 5 s ends the process, and the flood can queue for longer.
-    const options = { url: `redis://127.0.0.1:${port}`, commandOptions: { timeout: 0 } };
+    const options = { url: `redis://127.0.0.1:${carrier}`, commandOptions: { timeout: 0 } };
     const publisher = (await state.load('redis')).createClient(options);
     const subscriber = publisher.duplicate();
     await Promise.all([publisher.connect(), subscriber.connect()]);
     state.io.adapter((await state.load('@socket.io/redis-adapter')).createAdapter(publisher, subscriber));
   } else {
     address = await state.join(name);
-    state.io.adapter((await state.load('hearsay/socket.io')).createAdapter(state.cluster));
+    state.io.adapter((await state.load('hearsay/socket.io')).createAdapter(state.cluster, { via: carrier }));
   }
   state.io.on('connection', (socket: { join(room: string): void }) => socket.join('room'));
   return { address, port: http.address().port as number };
@@ -177,8 +181,8 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
   return [
     `Three servers on one machine, without encryption. One emits events of ${PAYLOAD_BYTES} bytes to a room, with a client on each of the other two. Medians of ${ROUNDS} rounds:`,
     '',
-    `| | hearsay | \`@socket.io/redis-adapter\` ${version}, Redis ${redisVersion} |`,
-    '|---|---:|---:|',
+    `| | hearsay, \`via: 'publish'\` | hearsay, default | \`@socket.io/redis-adapter\` ${version}, Redis ${redisVersion} |`,
+    '|---|---:|---:|---:|',
     row('highest throughput, events/s', (one) => figure(one, 'flood', 'perSecond')),
     row('latency at 50 events/s, p50 / p99, ms', latency('light')),
     row('latency at 10,000 events/s, p50 / p99, ms', latency('steady')),

@@ -35,13 +35,22 @@ export function startCluster(name: string, { seed }: Addresses): Promise<Cluster
 }
 
 export async function openBuses(cluster: Cluster, { redisPort, natsPort }: Addresses): Promise<Record<string, Bus>> {
-  return { hearsay: hearsayBus(cluster), Redis: redisBus(redisPort), NATS: await natsBus(natsPort) };
+  return {
+    publish: hearsayBus(cluster, (topic, data) => cluster.publish(topic, data)),
+    broadcast: hearsayBus(cluster, (topic, data) => cluster.broadcast(data, { topic })),
+    unacked: hearsayBus(cluster, (topic, data) => cluster.broadcast(data, { topic, ack: false })),
+    Redis: redisBus(redisPort),
+    NATS: await natsBus(natsPort),
+  };
 }
 
-function hearsayBus(cluster: Cluster): Bus {
+function hearsayBus(cluster: Cluster, publish: Bus['publish']): Bus {
   return {
-    subscribe: async (topic, listener) => cluster.subscribe(topic, ({ data }) => listener(data)),
-    publish: (topic, data) => cluster.broadcast(data, { topic, ack: false }),
+    subscribe: (topic, listener) => {
+      cluster.subscribe(topic, ({ data }) => listener(data));
+      return cluster.subscribed();
+    },
+    publish,
   };
 }
 

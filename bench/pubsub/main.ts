@@ -1,33 +1,29 @@
 // `make pubsub`: topics beside Redis pub/sub and core NATS, over loopback. Linux only; it starts `redis-server` and
 // `nats-server`. --write puts the table into docs/performance.md.
 //
-//   [--processes 3,12] [--bytes 100,2000,16000] [--rounds 3] [--write]
+//   [--processes 3,12] [--bytes 100,2000,16000] [--rounds 3] [--buses publish,Redis,NATS,broadcast,unacked] [--write]
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
-import { median } from '../statistics.ts';
+import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
 
-const BUSES = ['hearsay', 'Redis', 'NATS'];
-const ROUND_MS = 800;
+const ROUND_MS = 600;
 /** Rounds that do not count. V8 needs some thousand messages to compile their path, as in any running service. */
-const WARM_UP_ROUNDS = 4;
+const WARM_UP_ROUNDS = 2;
 /** A round that has not ended after this time has lost a message, ms. */
 const LIMIT_MS = 60_000;
 
 interface Result {
   readonly perSecond: number;
   readonly cpuUs: number;
-  readonly echoUs: number;
-  /** TCP connections that were opened on this machine during the stream, and its messages. */
-  readonly connections: number;
-  readonly messages: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
 }
 
 const { values } = parseArgs({
@@ -35,6 +31,7 @@ const { values } = parseArgs({
     processes: { type: 'string', default: '3,12' },
     bytes: { type: 'string', default: '100,2000,16000' },
     rounds: { type: 'string', default: '3' },
+    buses: { type: 'string', default: 'publish,Redis,NATS,broadcast,unacked' },
     write: { type: 'boolean' },
   },
 });
@@ -78,28 +75,23 @@ function cpuUs(): number {
   return cpuUsOf([...children].map(({ pid }) => pid as number));
 }
 
-/** ActiveOpens of this network namespace. */
-function connections(): number {
-  return Number(/^Tcp: (?:-?\d+ ){4}(\d+)/m.exec(readFileSync('/proc/net/snmp', 'utf8'))?.[1]);
-}
-
-async function measure(publisher: ChildProcess, bus: string, bytes: number): Promise<Result> {
-  const echo = await run(publisher, { bus, kind: 'echo', bytes, ms: ROUND_MS });
-  const [cpuBefore, connectionsBefore] = [cpuUs(), connections()];
-  const { messages, tookMs } = await run(publisher, { bus, kind: 'stream', bytes, ms: ROUND_MS });
+async function measure(all: readonly ChildProcess[], load: Load): Promise<Result> {
+  const beforeUs = cpuUs();
+  const readings = await Promise.all((load.kind === 'steady' ? all : all.slice(0, 1)).map((one) => run(one, load)));
+  const messages = readings.reduce((sum, one) => sum + one.messages, 0);
+  const latenciesMs = readings.flatMap((one) => one.latenciesMs).sort((a, b) => a - b);
   return {
-    perSecond: (1000 * messages) / tookMs,
-    cpuUs: (cpuUs() - cpuBefore) / messages,
-    echoUs: (1000 * echo.tookMs) / echo.messages,
-    connections: connections() - connectionsBefore,
-    messages,
+    perSecond: (1000 * messages) / (readings[0] as Reading).tookMs,
+    cpuUs: (cpuUs() - beforeUs) / messages,
+    p50Ms: quantile(latenciesMs, 0.5),
+    p99Ms: quantile(latenciesMs, 0.99),
   };
 }
 
-function cellOf(results: readonly Result[]): string {
+function cellOf(kind: Load['kind'], results: readonly Result[]): string {
   const text = (key: keyof Result): string =>
-    Number(median(results.map((one) => one[key])).toPrecision(3)).toLocaleString('en', { maximumFractionDigits: 1 });
-  return `${text('perSecond')}/s, ${text('cpuUs')} µs; ${text('echoUs')} µs`;
+    median(results.map((one) => one[key])).toLocaleString('en', { maximumSignificantDigits: 3 });
+  return `${kind === 'steady' ? `${text('p50Ms')} / ${text('p99Ms')} ms` : `${text('perSecond')}/s`}, ${text('cpuUs')} µs`;
 }
 
 const [rounds = 1] = numbersOf('rounds', 1);
@@ -107,20 +99,33 @@ const ports = { redisPort: await freePort(), natsPort: await freePort() };
 const redisArgs = ['--bind', '127.0.0.1', '--port', `${ports.redisPort}`, '--save', ''];
 const redis = await startServer('redis-server', redisArgs, 'stdout');
 const nats = await startServer('nats-server', ['--addr', '127.0.0.1', '--port', `${ports.natsPort}`], 'stderr');
+const titles: Record<string, string> = {
+  publish: '`publish()`',
+  Redis: `Redis ${redis}, ioredis`,
+  NATS: `NATS ${nats}`,
+  broadcast: '`broadcast()`',
+  unacked: 'with `ack: false`',
+};
+const buses = values.buses.split(',');
+if (!buses.every((bus) => bus in titles)) throw new Error(`--buses: expected some of ${Object.keys(titles)}`);
+const loads: (readonly [title: string, kind: Load['kind'], bytes: number])[] = [
+  ['echo', 'echo', 100],
+  ['250 rooms', 'rooms', 100],
+  ...numbersOf('bytes', 1).map((bytes) => [`${bytes.toLocaleString('en')} B`, 'all', bytes] as const),
+  ['steady', 'steady', 100],
+];
 const rows: string[] = [];
-const ours: Result[] = [];
 for (const count of numbersOf('processes', 2)) {
   const [publisher, seed] = await startProcess(0, count, ports);
   const all = [publisher];
   while (all.length < count) all.push((await startProcess(all.length, count, { ...ports, seed }))[0]);
-  for (const bytes of numbersOf('bytes', 1)) {
-    const results = BUSES.map((): Result[] => []);
+  for (const [title, kind, bytes] of loads) {
+    const results = buses.map((): Result[] => []);
     // The contenders take turns, so that noise hits all alike.
     for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++)
-      for (const [i, bus] of BUSES.entries()) results[i]?.push(await measure(publisher, bus, bytes));
+      for (const [i, bus] of buses.entries()) results[i]?.push(await measure(all, { bus, kind, bytes, ms: ROUND_MS }));
     for (const list of results) list.splice(0, WARM_UP_ROUNDS);
-    ours.push(...(results[0] ?? []));
-    rows.push(`| ${count} processes, ${bytes.toLocaleString('en')} B | ${results.map(cellOf).join(' | ')} |`);
+    rows.push(`| ${count} processes, ${title} | ${results.map((list) => cellOf(kind, list)).join(' | ')} |`);
   }
   for (const child of all) {
     children.delete(child);
@@ -128,13 +133,12 @@ for (const count of numbersOf('processes', 2)) {
   }
 }
 
-const sum = (key: keyof Result): string => ours.reduce((total, one) => total + one[key], 0).toLocaleString('en');
 const lines = [
-  `| | hearsay, encrypted | Redis ${redis}, ioredis | NATS ${nats} |`,
-  '|---|--:|--:|--:|',
+  `| | ${buses.map((bus) => titles[bus]).join(' | ')} |`,
+  `|---|${'--:|'.repeat(buses.length)}`,
   ...rows,
   '',
-  `Each cell has three figures. The first two are measured in bursts: messages per second, and the CPU time per message, summed over all processes and the broker. The third is the round-trip time of a single message that one subscriber sends back. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. During hearsay's ${sum('messages')} messages, ${sum('connections')} TCP connections were opened. ${methodLine('make pubsub')}`,
+  `Each cell has the messages per second, or the latency (p50 / p99), and then the CPU time per message, summed over all processes and the broker. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);

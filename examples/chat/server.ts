@@ -49,11 +49,14 @@ const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: 102
 function deliver(line: Line): void {
   for (const socket of server.clients) if (roomOf.get(socket) === line.room) socket.send(JSON.stringify(line));
 }
-cluster.subscribe('lines', ({ data }) => deliver(JSON.parse(Buffer.from(data).toString())));
+/** Sends each client the history of its room, because this process may have missed lines. */
+function onGap(): void {
+  for (const socket of server.clients) replay(roomOf.get(socket) as string, socket).catch(() => socket.close(1011));
+}
+cluster.subscribe('lines', ({ data }) => deliver(JSON.parse(Buffer.from(data).toString())), { onGap });
 
-async function publish(line: Line): Promise<void> {
-  deliver(line); // the sender does not receive its own broadcast
-  await cluster.broadcast(JSON.stringify(line), { topic: 'lines', ack: false });
+function publish(line: Line): Promise<void> {
+  return cluster.publish('lines', JSON.stringify(line));
 }
 
 async function say(room: string, message: string): Promise<void> {
@@ -73,15 +76,13 @@ server.on('connection', (socket, { url: room = '/' }) => {
   socket.on('error', fail).on('message', (message) => say(room, String(message)).catch(fail));
   replay(room, socket).catch(fail);
 });
-await Promise.all([once(server, 'listening'), rooms.shards.ready()]);
+await Promise.all([once(server, 'listening'), rooms.shards.ready(), cluster.subscribed()]);
 const { port } = server.address() as AddressInfo;
 await cluster.registry().register({ name: 'chat', port });
 
 function dismissClients(): void {
   for (const socket of server.clients) socket.close(1001);
 }
-// This process was paused or cut off, and has missed lines. Its clients get them when they reconnect.
-cluster.on('rejoined', dismissClients);
 cluster.shutdownOnSignals({ close: [dismissClients, server] });
 process.once('disconnect', () => process.exit()); // main.ts has ended
 process.send?.(`ws://127.0.0.1:${port}`);

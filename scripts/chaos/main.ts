@@ -20,6 +20,7 @@ import { LOAD } from './scenarios/load.ts';
 import { MISLEADING } from './scenarios/misleading.ts';
 import { SHARD_CONTENTS } from './scenarios/shard-contents.ts';
 import { SHARDS } from './scenarios/shards.ts';
+import { TOPICS } from './scenarios/topics.ts';
 
 interface Options {
   readonly only?: readonly Scenario[];
@@ -40,6 +41,7 @@ const FIXED: readonly Scenario[] = [
   ...SHARD_CONTENTS,
   ...SHARDS,
   ...ACTORS,
+  ...TOPICS,
 ];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */

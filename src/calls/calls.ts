@@ -1,4 +1,5 @@
 import type { Address } from '../util/address.ts';
+import { backoffMs } from '../util/backoff.ts';
 import type { Clock } from '../util/clock.ts';
 import { SharedBudget } from '../util/shared-budget.ts';
 import type { Channel } from './channel.ts';
@@ -16,8 +17,8 @@ export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
 const REQUEST_COST_BYTES = 1024;
 /** The memory limit for all accepted links together, bytes. When it is exceeded, the link that holds most is closed. */
 export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
-/** After a link could not be opened, requests to that member fail immediately for this many ms. */
-const REDIAL_MS = 50;
+/** After a link could not be opened, requests to that member fail immediately for this long. */
+const REDIAL = { firstMs: 50, maxMs: 800 };
 /**
  * The time after which a link counts as stalled, ms. Queued messages and requests are handed back to the caller when
  * their link has not opened in this time, because they can also travel without a link. Queued messages are also handed
@@ -76,7 +77,10 @@ export class Calls {
   readonly #forMessages = new Map<string, Outbound>();
   readonly #forRequests = new Map<string, Outbound>();
   /** Members that we have just failed to dial. Until `untilMs`, requests to them fail at once with the reason `why`. */
-  readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
+  readonly #unreachable = new Map<
+    string,
+    { readonly untilMs: number; readonly why: string; readonly failures: number }
+  >();
   readonly #rawListeners = new Map<number, LinkListener>();
   readonly #local = new Set<Request>();
   readonly #dirty = new Set<Channel>();
@@ -189,6 +193,7 @@ export class Calls {
    * has left are only retired: they take no new requests, but stay open for replies that may still be on their way.
    */
   onGone(member: string, hasLeft: boolean): void {
+    this.#unreachable.delete(member);
     for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
       if (!hasLeft) this.#close(link, 'it was declared dead');
       else if (link instanceof Outbound) link.retire('it has left');
@@ -350,8 +355,11 @@ export class Calls {
   }
 
   #onClosed(channel: Outbound | Inbound, why: string, isFault: boolean): void {
-    if (channel instanceof Outbound && !channel.isOpen)
-      this.#unreachable.set(channel.member, { untilMs: this.#host.clock.now() + REDIAL_MS, why });
+    if (channel instanceof Outbound && !channel.isOpen) {
+      const [last, nowMs] = [this.#unreachable.get(channel.member), this.#host.clock.now()];
+      const failures = last && nowMs < last.untilMs + REDIAL.maxMs ? last.failures + 1 : 1;
+      this.#unreachable.set(channel.member, { untilMs: nowMs + backoffMs(REDIAL, failures, 0), why, failures });
+    }
     if (isFault) this.#fault(channel, why);
     else this.#forget(channel, why);
   }
@@ -435,7 +443,8 @@ export class Calls {
         if (!link.isOpen) link.expel(SERVICE.requests, 'the link does not open');
       }
     }
-    for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
+    for (const [member, { untilMs }] of this.#unreachable)
+      if (untilMs + REDIAL.maxMs <= nowMs) this.#unreachable.delete(member);
     // Sweep less often while all links are idle. That delays no timeout, because even a request that starts right now
     // cannot time out sooner than LINK_TIMEOUT_MS.
     const pauseMs = this.#current.every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;

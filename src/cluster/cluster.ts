@@ -127,7 +127,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #maps: ClusterMaps | undefined;
   /** The unreachable zones, for maps that are opened later. */
   readonly #lostZones = new Set<string>();
-  readonly #leafRequests = new LeafRequestHandler(this);
+  readonly #leafRequests = new LeafRequestHandler(this, () => this.#pubSub.feeds);
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
@@ -415,12 +415,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * Sends up to 16 MiB to all members. Each gets them once, as a 'message' event with `via: 'broadcast'`. Once all
    * members have answered, resolves with the number of members that have the message.
    */
-  async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
-    const [mode, topic] = broadcastOptions(options);
-    if (this.#stopping) throw stopped();
-    const delivery = this.#sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
-    if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
-    return await delivery;
+  broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
+    // An async function would create two more promises for each message.
+    try {
+      const [mode, topic] = broadcastOptions(options);
+      if (this.#stopping) throw stopped();
+      const delivery = this.#sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
+      if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
+      return delivery;
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the update took too long. */

@@ -1,6 +1,6 @@
 import type { Entry } from './batch.ts';
 
-/** Shortest time between two batches that are not full, ms. It is the most that batching delays an event. */
+/** Shortest time between two broadcast batches that are not full, ms. It is the most that batching delays an event. */
 export const BATCH_MS = 10;
 /** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
 export const BATCH_BYTES = 62 * 1024;
@@ -15,13 +15,16 @@ const FRAMING_BYTES = 8;
  * of the event loop.
  */
 export class Batcher {
+  readonly #pauseMs: number;
   readonly #send: (entries: readonly Entry[]) => void;
   readonly #onIdle: () => void;
   #entries: Entry[] = [];
   #bytes = 0;
   #isBusy = false;
 
-  constructor(send: (entries: readonly Entry[]) => void, onIdle: () => void = () => {}) {
+  /** With a `pauseMs` of 0, a batch has the messages of one turn. */
+  constructor(pauseMs: number, send: (entries: readonly Entry[]) => void, onIdle: () => void = () => {}) {
+    this.#pauseMs = pauseMs;
     this.#send = send;
     this.#onIdle = onIdle;
   }
@@ -45,10 +48,9 @@ export class Batcher {
   }
 
   #tick(): void {
-    this.#isBusy = this.#entries.length > 0;
-    if (this.#isBusy) {
-      this.flush();
-      setTimeout(() => this.#tick(), BATCH_MS);
-    } else this.#onIdle();
+    this.#isBusy = this.#entries.length > 0 && this.#pauseMs > 0;
+    this.flush();
+    if (this.#isBusy) setTimeout(() => this.#tick(), this.#pauseMs);
+    else this.#onIdle();
   }
 }

@@ -1,7 +1,7 @@
 import { MessageType } from 'socket.io-adapter';
 import type { Cluster, Logger, Member, TopicMessage } from '../index.ts';
 import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
-import { Batcher } from './batcher.ts';
+import { BATCH_MS, Batcher } from './batcher.ts';
 import { Servers } from './servers.ts';
 
 /** Each kind of problem is reported at most once in this time, with a count, ms. */
@@ -16,6 +16,12 @@ export interface Endpoint {
   drop(member: string): void;
 }
 
+export interface BusOptions {
+  readonly topic: string;
+  readonly via: 'broadcast' | 'publish';
+  readonly logger: Pick<Logger, 'warn'> | undefined;
+}
+
 /** Carries the messages of all namespaces of one Socket.IO server over a topic. */
 export class Bus {
   readonly servers: Servers;
@@ -24,7 +30,8 @@ export class Bus {
   readonly #logger: Pick<Logger, 'warn'> | undefined;
   /** By namespace. */
   readonly #endpoints = new Map<string, Endpoint>();
-  readonly #toAll = new Batcher((entries) => this.#broadcast(entries));
+  readonly #toAll: Batcher;
+  readonly #batchMs: number;
   /** Batches of outgoing responses, by the member that will receive them. */
   readonly #toOne = new Map<string, Batcher>();
   /** The sender and sequence number of each member's last broadcast. */
@@ -34,10 +41,12 @@ export class Bus {
   #sequence = 0;
 
   /** `onStop` is called when the last namespace has closed. Throws ERR_ARGUMENT_INVALID for a wrong topic. */
-  constructor(cluster: Cluster, topic: string, logger: Pick<Logger, 'warn'> | undefined, onStop: () => void) {
+  constructor(cluster: Cluster, { topic, via, logger }: BusOptions, onStop: () => void) {
     this.#cluster = cluster;
     this.#topic = topic;
     this.#logger = logger;
+    this.#batchMs = via === 'publish' ? 0 : BATCH_MS;
+    this.#toAll = new Batcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
     this.servers = new Servers(cluster, topic);
     const announce = (): void => {
@@ -99,11 +108,13 @@ export class Bus {
     else process.emitWarning(message, { type: 'HearsayWarning', code });
   }
 
-  #broadcast(entries: readonly Entry[]): void {
+  #sendToAll(via: BusOptions['via'], entries: readonly Entry[]): void {
     const batch = encodeBatch(this.servers.ownId, ++this.#sequence, entries);
-    this.#cluster
-      .broadcast(batch, { topic: this.#topic, order: 'sender', ack: false })
-      .catch((error: Error) => this.warn('a batch of events was not sent', error.message));
+    const sent =
+      via === 'publish'
+        ? this.#cluster.publish(this.#topic, batch, { self: false })
+        : this.#cluster.broadcast(batch, { topic: this.#topic, order: 'sender', ack: false });
+    sent.catch((error: Error) => this.warn('a batch of events was not sent', error.message));
   }
 
   #batcherOf(member: string): Batcher {
@@ -112,7 +123,7 @@ export class Bus {
         .send(member, encodeBatch(this.servers.ownId, 0, entries), { topic: this.#topic, reliable: true })
         .catch((error: Error) => this.warn('a batch of responses was not sent', error.message));
     };
-    const batcher = this.#toOne.get(member) ?? new Batcher(send, () => this.#toOne.delete(member));
+    const batcher = this.#toOne.get(member) ?? new Batcher(this.#batchMs, send, () => this.#toOne.delete(member));
     this.#toOne.set(member, batcher);
     return batcher;
   }

@@ -9,6 +9,11 @@ import { Bus } from './bus.ts';
 export interface AdapterOptions {
   /** Servers with the same topic share their rooms. Default 'socket.io'. */
   readonly topic?: string | undefined;
+  /**
+   * 'publish' sends each event at once, and only to members with a server. With 'broadcast', the default, a paused
+   * server also gets the events of the last 5 s when it resumes. Servers with either setting work together.
+   */
+  readonly via?: 'broadcast' | 'publish' | undefined;
   /** Receives the warning HEARSAY_SOCKET_IO. Default: the warning is emitted as a process warning. */
   readonly logger?: Pick<Logger, 'warn'> | undefined;
 }
@@ -23,8 +28,9 @@ const buses = new WeakMap<Cluster, Map<string, { readonly server: object; readon
 export function createAdapter(cluster: Cluster, options: AdapterOptions = {}): (namespace: object) => Adapter {
   if (typeof cluster?.subscribe !== 'function')
     throw invalid('cluster: expected a member, from `await Cluster.start()`');
-  const { topic = 'socket.io', logger } = options;
-  const problems = unknownKeys('', options as Record<string, unknown>, ['topic', 'logger']);
+  const { topic = 'socket.io', via = 'broadcast', logger } = options;
+  const problems = unknownKeys('', options as Record<string, unknown>, ['topic', 'via', 'logger']);
+  if (via !== 'broadcast' && via !== 'publish') problems.push(`via: expected 'broadcast' or 'publish'`);
   if (logger !== undefined && typeof logger?.warn !== 'function')
     problems.push('logger: expected an object with warn()');
   if (problems.length > 0) throw invalid(problems.join('; '));
@@ -35,7 +41,10 @@ export function createAdapter(cluster: Cluster, options: AdapterOptions = {}): (
   function adapterOf(given: object): Adapter {
     const namespace = given as Namespace;
     const { server } = namespace;
-    const open = byTopic.get(topic) ?? { server, bus: new Bus(cluster, topic, logger, () => byTopic.delete(topic)) };
+    const open = byTopic.get(topic) ?? {
+      server,
+      bus: new Bus(cluster, { topic, via, logger }, () => byTopic.delete(topic)),
+    };
     // Refuse a second server with this topic. A member does not receive its own broadcasts, so two servers on one
     // member would not hear each other.
     if (open.server !== server)

@@ -1,5 +1,6 @@
 import { FRAME, type Frame } from '../calls/frames.ts';
 import { assert } from '../util/assert.ts';
+import { releaseRecord } from '../util/record-pool.ts';
 import type { TopicsPort } from './port.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
 import { countMessages, SIGNAL } from './wire.ts';
@@ -87,8 +88,11 @@ export class Inlet implements TopicLinkOwner {
     const count = countMessages(chunk);
     if (count === 0) return false;
     const { length } = chunk;
+    const fillsRecord = this.link.fillsRecord(chunk);
     this.#count(length);
     this.#host.port.deliver(this.link.member, chunk, count, () => {
+      // The listeners have got copies.
+      if (fillsRecord) releaseRecord(chunk);
       this.#count(-length);
       this.link.flush();
     });

@@ -4,7 +4,7 @@ import { LocalOutlet, type Outlet } from './outlet.ts';
 import type { TopicsPort } from './port.ts';
 import { type RemoteHost, RemoteOutlet } from './remote-outlet.ts';
 import { TopicIndex } from './topic-index.ts';
-import { HEAD_BYTES_MAX, NOTICE, writeMessage } from './wire.ts';
+import { HEAD_BYTES_MAX, leafField, NOTICE, writeMessage } from './wire.ts';
 
 /** The most members with subscriptions that a publisher serves. Each costs it a link. */
 export const SUBSCRIBERS_MAX = 512;
@@ -55,13 +55,14 @@ export class Publisher implements RemoteHost {
   }
 
   /** Copies a message with a valid topic. Resolves when the next may follow. Throws ERR_TOPIC_LIMIT. */
-  publish(topic: string, data: Uint8Array, isForSelf: boolean): Promise<void> {
+  publish(topic: string, data: Uint8Array, isForSelf: boolean, leaf?: string): Promise<void> {
     if (this.#routed.size > SUBSCRIBERS_MAX)
       throw new HearsayError(
         'ERR_TOPIC_LIMIT',
         `publish: more than ${SUBSCRIBERS_MAX} members have subscriptions; use broadcast()`,
       );
-    const bytes = HEAD_BYTES_MAX + data.length;
+    const origin = leaf === undefined ? undefined : leafField(leaf);
+    const bytes = HEAD_BYTES_MAX + (origin?.length ?? 0) + data.length;
     if (this.#end + bytes > this.#buffer.length) this.flush();
     if (!this.#isFlushPlanned) {
       this.#isFlushPlanned = true;
@@ -71,7 +72,7 @@ export class Publisher implements RemoteHost {
     if (subscribers.length > 0 || this.#takingEverything.size > 0 || isForSelf) {
       if (bytes > this.#buffer.length) this.#buffer = new Uint8Array(bytes);
       const start = this.#end;
-      this.#end = writeMessage(this.#buffer, start, topic, data);
+      this.#end = writeMessage(this.#buffer, start, topic, data, origin);
       for (const outlet of subscribers) this.#stage(outlet, start);
       if (this.#takingEverything.size > 0) for (const outlet of this.#takingEverything) this.#stage(outlet, start);
       if (isForSelf) this.#stage(this.#local, start);

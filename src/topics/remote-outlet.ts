@@ -6,7 +6,7 @@ import { errorMessage } from '../util/error-message.ts';
 import { Outlet, type OutletHost } from './outlet.ts';
 import { TOPICS_MAX, type TopicIndex } from './topic-index.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
-import { LENGTH_BYTES, messagesOf, NOTICE, parseChanges, SIGNAL, topicOf } from './wire.ts';
+import { messagesOf, NOTICE, parseChanges, SIGNAL, startOfTopic, topicOf } from './wire.ts';
 
 /** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
@@ -193,7 +193,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     const { port } = this.#host;
     this.#isSendingReliably = true;
     const sent = Array.from(messagesOf(chunk), (message) =>
-      port.sendReliable(this.member, message.subarray(LENGTH_BYTES)),
+      port.sendReliable(this.member, message.subarray(startOfTopic(message, 0))),
     );
     for (const result of await Promise.allSettled(sent)) {
       if (result.status === 'rejected') this.#warnOfLoss(errorMessage(result.reason));

@@ -1,5 +1,5 @@
 import { Channel } from '../calls/channel.ts';
-import { FRAME, type Frame, NO_BYTES } from '../calls/frames.ts';
+import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from '../calls/frames.ts';
 import type { LinkCommand, LinkEvent } from '../calls/link-port.ts';
 import { type RawLinks, TOPICS_SERVICE } from '../calls/raw-links.ts';
 import type { Signal } from './wire.ts';
@@ -26,6 +26,7 @@ export class TopicLink extends Channel {
   readonly #links: RawLinks;
   readonly #owner: TopicLinkOwner;
   #isClosed = false;
+  #recordBytes = 0;
 
   constructor(links: RawLinks, id: number, member: string, owner: TopicLinkOwner) {
     super(id, member);
@@ -63,7 +64,13 @@ export class TopicLink extends Channel {
     if (commands.length > 0) this.#links.drive(commands);
   }
 
+  /** True when the body of the current frame is all that its record holds. */
+  fillsRecord(body: Uint8Array): boolean {
+    return body.byteOffset === FRAME_HEAD_BYTES && FRAME_HEAD_BYTES + body.length === this.#recordBytes;
+  }
+
   onEvent(event: LinkEvent): void {
+    if (event.kind === 'data') this.#recordBytes = event.data.length;
     if (event.kind === 'closed') this.break(event.why, event.isFault);
     else if (event.kind === 'expired') this.#owner.onExpired();
     else {

@@ -6,7 +6,10 @@ import type { InterestChange } from './topic-index.ts';
 
 export const SIGNAL = {
   // From the publisher:
-  /** A chunk of messages, each `length of the rest u32 LE | length of the topic u8 | topic | data`. */
+  /**
+   * A chunk of messages, each `length of the rest u32 LE | length of the topic u8 | topic | data`. With the top bit of
+   * the u32 set, a leaf has published the message, and `length u16 LE | name of the leaf` precedes the topic's length.
+   */
   messages: 0,
   /** Messages were lost. The frame's id is the age of the latest, ms. The body is 1 after an overflow, else 0. */
   gap: 1,
@@ -33,27 +36,29 @@ export type Signal = (typeof SIGNAL)[keyof typeof SIGNAL];
 export const NOTICE = { subscribed: 0, gap: 1 } as const;
 export type Notice = (typeof NOTICE)[keyof typeof NOTICE];
 
-export const LENGTH_BYTES = 4;
+const LENGTH_BYTES = 4;
 const TOPIC_BYTES_MAX = 255;
-/** The most bytes that a message needs beside its data. */
+const FROM_LEAF = 0x8000_0000;
+/** The most bytes that a message needs beside its data and the name of a leaf. */
 export const HEAD_BYTES_MAX = LENGTH_BYTES + 1 + TOPIC_BYTES_MAX;
 const CHANGES_PER_FRAME = 1024;
 
-/** Writes a message with a valid topic. Returns its end. */
-export function writeMessage(out: Uint8Array, at: number, topic: string, data: Uint8Array): number {
-  const dataAt = writeTopic(out, at + LENGTH_BYTES, topic);
-  const length = dataAt + data.length - at - LENGTH_BYTES;
+/** Writes a message with a valid topic. `leaf` comes from leafField(). Returns the message's end. */
+export function writeMessage(out: Uint8Array, at: number, topic: string, data: Uint8Array, leaf?: Uint8Array): number {
+  if (leaf) out.set(leaf, at + LENGTH_BYTES);
+  const dataAt = writeText(out, at + LENGTH_BYTES + (leaf?.length ?? 0), topic);
+  const length = (dataAt + data.length - at - LENGTH_BYTES) | (leaf ? FROM_LEAF : 0);
   for (let i = 0; i < LENGTH_BYTES; i++) out[at + i] = length >>> (8 * i);
   out.set(data, dataAt);
   return dataAt + data.length;
 }
 
-function writeTopic(out: Uint8Array, at: number, topic: string): number {
+function writeText(out: Uint8Array, at: number, text: string): number {
   let length = 0;
-  for (; length < topic.length && topic.charCodeAt(length) < 128; length++)
-    out[at + 1 + length] = topic.charCodeAt(length);
-  if (length < topic.length) {
-    const bytes = bytesOf(topic);
+  for (; length < text.length && text.charCodeAt(length) < 128; length++)
+    out[at + 1 + length] = text.charCodeAt(length);
+  if (length < text.length) {
+    const bytes = bytesOf(text);
     out.set(bytes, at + 1);
     length = bytes.length;
   }
@@ -61,10 +66,32 @@ function writeTopic(out: Uint8Array, at: number, topic: string): number {
   return at + 1 + length;
 }
 
+/** The text that begins, with its length, at this offset. */
+export function textAt(bytes: Uint8Array, at: number): string {
+  return textOf(bytes.subarray(at + 1, at + 1 + (bytes[at] as number)));
+}
+
+/** Where the message at this offset has the length of its topic. */
+export function startOfTopic(chunk: Uint8Array, at: number): number {
+  const next = at + LENGTH_BYTES;
+  return (chunk[next - 1] ?? 0) < 128 ? next : next + 2 + (chunk[next] ?? 0) + 256 * (chunk[next + 1] ?? 0);
+}
+
+export function leafField(name: string): Uint8Array {
+  const bytes = bytesOf(name);
+  return concatBytes([Uint8Array.of(bytes.length, bytes.length >> 8), bytes]);
+}
+
+/** The leaf that has published the message at this offset, if any. */
+export function leafOf(chunk: Uint8Array, at: number): string | undefined {
+  const end = startOfTopic(chunk, at);
+  return end === at + LENGTH_BYTES ? undefined : textOf(chunk.subarray(at + LENGTH_BYTES + 2, end));
+}
+
 export function endOfMessage(chunk: Uint8Array, at: number): number {
   let length = 0;
   for (let i = 0; i < LENGTH_BYTES; i++) length |= (chunk[at + i] ?? 0) << (8 * i);
-  return at + LENGTH_BYTES + (length >>> 0);
+  return at + LENGTH_BYTES + (length & ~FROM_LEAF);
 }
 
 /** The number of messages in a chunk; 0 when it is malformed. */
@@ -72,8 +99,9 @@ export function countMessages(chunk: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < chunk.length; count++) {
     const end = endOfMessage(chunk, at);
-    const topicBytes = chunk[at + LENGTH_BYTES] ?? 0;
-    if (end > chunk.length || topicBytes === 0 || at + LENGTH_BYTES + topicBytes >= end) return 0;
+    const topicAt = startOfTopic(chunk, at);
+    const topicBytes = chunk[topicAt] ?? 0;
+    if (end > chunk.length || topicBytes === 0 || topicAt + topicBytes >= end) return 0;
     at = end;
   }
   return count;
@@ -85,7 +113,7 @@ export function* messagesOf(chunk: Uint8Array): Generator<Uint8Array> {
 }
 
 export function topicOf(message: Uint8Array): string {
-  return textOf(message.subarray(LENGTH_BYTES + 1, LENGTH_BYTES + 1 + (message[LENGTH_BYTES] as number)));
+  return textAt(message, startOfTopic(message, 0));
 }
 
 /** The bodies of the frames that carry these changes. */

@@ -6,7 +6,7 @@ import type { StreamConnection } from './stream-connection.ts';
  * callback.
  */
 let readBuffer: Uint8Array | undefined;
-const READ_BYTES = 64 * 1024;
+const READ_BYTES = 512 * 1024;
 
 /** A stream over a socket's file descriptor that another thread has handed over. It does not keep the process alive. */
 export class HandedSocket implements Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'destroy'> {

@@ -166,13 +166,19 @@ function beginEnvelope(
  * Opens the envelope `bytes`, trying the keys in order. Returns the plaintext (a new array) or -REJECT:
  * notEncrypted when the version byte is unknown, decryptFailed for everything else. Never throws.
  */
-export function decrypt(keys: readonly Uint8Array[], bytes: Uint8Array, aad: Uint8Array): Uint8Array | number {
+export function decrypt(
+  keys: readonly Uint8Array[],
+  bytes: Uint8Array,
+  aad: Uint8Array,
+  allocate?: (length: number) => Uint8Array,
+): Uint8Array | number {
   if (bytes.length === 0) return -REJECT.empty;
   const version = bytes[0] as number;
   if (version > 1) return -REJECT.notEncrypted;
   if (bytes.length < encryptionOverheadBytes(version as EncryptionVersion)) return -REJECT.decryptFailed;
   const box = bytes.subarray(1);
-  const plain = new Uint8Array(box.length - NONCE_BYTES - TAG_BYTES);
+  const length = box.length - NONCE_BYTES - TAG_BYTES;
+  const plain = allocate?.(length) ?? new Uint8Array(length);
   for (const key of keys) if (cipherOf(key).open(box, aad, plain)) return version === 0 ? withoutPadding(plain) : plain;
   return -REJECT.decryptFailed;
 }

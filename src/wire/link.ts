@@ -1,5 +1,6 @@
 import { RECORD_DATA_BYTES } from '../calls/link-port.ts';
 import { bytesOf, concatBytes, textOf, toHex, totalLength } from '../util/bytes.ts';
+import { allocateRecord } from '../util/record-pool.ts';
 import { SpareBuffer } from '../util/spare-buffer.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 import { decrypt, encryptedBytes, encryptPiecesInto, hmac, NONCE_BYTES, type NonceSource } from './crypto.ts';
@@ -226,7 +227,11 @@ export class RecordReader {
     const credit = this.#head.getUint32(13);
     // Accept only envelope version 1. The version byte is not authenticated, so an attacker could change it to 0, and
     // decryption would then strip the end of the data as padding.
-    const data = !isEncrypted ? new Uint8Array(body) : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
+    const data = !isEncrypted
+      ? new Uint8Array(body)
+      : body[0] === 1
+        ? decrypt(keys, body, this.#aad, allocateRecord)
+        : undefined;
     if (body !== piece) incoming.giveBack(body);
     return typeof data === 'object' ? { flags, credit, data } : REJECT.decryptFailed;
   }

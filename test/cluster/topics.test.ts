@@ -14,7 +14,7 @@ describe.each(['worker', 'inline'])('with the engine on the %s thread', (thread)
 
   it('published messages of all sizes arrive whole and in order before leave() ends', async () => {
     const [a, b] = await start();
-    const sent = [0, 1, 100, 70_000, 131_000, 5, 300_000, 5_000_000, 7].map((length, i) =>
+    const sent = [0, 1, 100, 70_000, 131_000, 5, 300_000, 5_000_000, ...Array(100).fill(40_000), 7].map((length, i) =>
       new Uint8Array(length).fill(i),
     );
     const heard = next(b, sent.length);

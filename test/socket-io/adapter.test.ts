@@ -69,7 +69,7 @@ describe('a batch of the Socket.IO adapter', () => {
   });
 });
 
-describe('the Socket.IO adapter', () => {
+describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()', (via) => {
   const open: { close(): unknown }[] = [];
   afterEach(() => {
     for (const adapter of open.splice(0)) adapter.close();
@@ -85,7 +85,7 @@ describe('the Socket.IO adapter', () => {
       server: { opts: {} },
       _onServerSideEmit: (packet: unknown[]) => events.push(...packet),
     };
-    const adapter = createAdapter(cluster as never, { logger })(namespace);
+    const adapter = createAdapter(cluster as never, { logger, via })(namespace);
     open.push(adapter);
     return { adapter, events, warnings };
   }
@@ -145,6 +145,7 @@ describe('the Socket.IO adapter', () => {
     const cluster = await startNode('a');
     expect(() => createAdapter(undefined as never)).toThrow(/cluster: expected a member/);
     expect(() => createAdapter(cluster as never, { key: 'x' } as never)).toThrow(/key/);
+    expect(() => createAdapter(cluster as never, { via: 'x' } as never)).toThrow(/via: expected/);
     const { adapter } = serve(cluster);
     expect(() => serve(cluster)).toThrow(/another Socket.IO server/);
     await adapter.close();

@@ -6,6 +6,7 @@ import { SERVICES_MAP } from '../../state/replication/map-directory.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { encodeMixed, type LeafRequest, parseMixed } from '../leaf/request.ts';
+import type { LeafFeeds } from './leaf-feeds.ts';
 import { LeafServices } from './leaf-services.ts';
 import type { ClusterMap } from './map.ts';
 import { isMapRequest, type MapRequest } from './map-requests.ts';
@@ -22,9 +23,11 @@ interface RequestTarget extends ClusterNode {
 /** Handles requests from the leaves attached to this member: for maps, for services, or to other members. */
 export class LeafRequestHandler {
   readonly #cluster: RequestTarget;
+  readonly #feeds: () => LeafFeeds;
   readonly #services: LeafServices;
 
-  constructor(cluster: RequestTarget) {
+  constructor(cluster: RequestTarget, feeds: () => LeafFeeds) {
+    this.#feeds = feeds;
     this.#cluster = cluster;
     this.#services = new LeafServices((session) => callLayer(cluster, 'leaves', 'gone', session));
   }
@@ -65,6 +68,12 @@ export class LeafRequestHandler {
         if (request.do === 'offer') await this.#services.offer(asker, request, await this.#registry());
         else await this.#services.withdraw(asker, request.service);
         return encodeMixed(true);
+      }
+      case 'subscribe':
+      case 'poll':
+      case 'publish': {
+        const asker = await callLayer(this.#cluster, 'leaves', 'asker', number);
+        return asker ? this.#feeds().answer(asker, request, bytes) : encodeMixed(false);
       }
       case 'ask': {
         const { members, timeoutMs } = request;

@@ -7,25 +7,24 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { TopicsPort } from '../../topics/port.ts';
 import { Publisher } from '../../topics/publisher.ts';
 import { SUBSCRIBED_MS, Subscriber } from '../../topics/subscriber.ts';
-import { endOfMessage, LENGTH_BYTES, NOTICE, type Notice } from '../../topics/wire.ts';
+import { endOfMessage, leafOf, NOTICE, type Notice, startOfTopic, textAt } from '../../topics/wire.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError, type WarningCode } from '../../util/errors.ts';
 import { HASH_START, hash32 } from '../../util/hash.ts';
-import { BOOLEAN } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { stopped } from '../bridge/abort.ts';
 import { type Bridge, layerCallerOf } from '../bridge/bridge.ts';
 import { gapEvent } from '../bridge/event-rules.ts';
-import { booleanArgument, dataArgument, optionsArgument, topicArgument } from '../input/arguments.ts';
+import { dataArgument, topicArgument } from '../input/arguments.ts';
+import { LeafFeeds } from './leaf-feeds.ts';
 import type { MapWarning } from './map-warnings.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { TopicCounters } from './topic-counters.ts';
-import { type PublishOptions, Subscriptions } from './topics.ts';
+import { type PublishOptions, Subscriptions, selfOption } from './topics.ts';
 
 /** The minimum time between two warnings with the same code, ms. */
 const WARNING_PAUSE_MS = 10_000;
-const FORMS = { self: BOOLEAN };
 
 /** A chunk of published messages. It is queued once for each message, and `at` moves on with each delivery. */
 export interface Published {
@@ -57,6 +56,7 @@ export class PubSub implements TopicsPort {
   readonly #prng: Prng;
   readonly #warnedMs = new Map<WarningCode, number>();
   #publisher: Publisher | undefined;
+  #feeds: LeafFeeds | undefined;
   /** The gap at the end of the queue, which makes another one needless. */
   #lastGap: GossipEvent | undefined;
   /** The time of the running task. It spares a burst one reading of the clock per message. */
@@ -79,10 +79,10 @@ export class PubSub implements TopicsPort {
     this.subscriber = new Subscriber(this, this.subscriptions.index);
   }
 
-  publish(topic: string, message: unknown, options: PublishOptions | undefined): Promise<void> {
+  publish(topic: string, message: unknown, options: PublishOptions | undefined, leaf?: string): Promise<void> {
     topicArgument(topic);
     const data = dataArgument('data', message);
-    const isForSelf = options === undefined || booleanArgument('self', optionsArgument(options, FORMS).self, true);
+    const isForSelf = selfOption(options);
     if (data.length > MESSAGE_BYTES_MAX)
       throw new HearsayError(
         'ERR_MESSAGE_TOO_LARGE',
@@ -92,7 +92,13 @@ export class PubSub implements TopicsPort {
     if (!this.#parts.hasExtensions)
       throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'topic: this node has `extensions` off');
     this.#publisher ??= new Publisher(this, this.#parts.queueBytes);
-    const sent = this.#publisher.publish(topic, data, isForSelf && this.subscriptions.index.match(topic).length > 0);
+    const sent = this.#publisher.publish(
+      topic,
+      data,
+      isForSelf && this.subscriptions.index.match(topic).length > 0,
+      leaf,
+    );
+    this.#feeds?.offer(leaf ?? this.name, topic, data);
     this.counters.sent(topic);
     return sent;
   }
@@ -108,7 +114,23 @@ export class PubSub implements TopicsPort {
   deliverNext(published: Published): void {
     const { from, chunk, at } = published;
     published.at = endOfMessage(chunk, at);
-    this.subscriptions.deliver(from, 'stream', chunk, at + LENGTH_BYTES, published.at);
+    const start = startOfTopic(chunk, at);
+    const origin = leafOf(chunk, at) ?? from;
+    if (from !== this.name)
+      this.#feeds?.offer(
+        origin,
+        textAt(chunk, start),
+        chunk.subarray(start + 1 + (chunk[start] as number), published.at),
+      );
+    this.subscriptions.deliver(origin, 'stream', chunk, start, published.at);
+  }
+
+  get feeds(): LeafFeeds {
+    const { bridge } = this.#parts;
+    this.#feeds ??= new LeafFeeds(this, (session) =>
+      callLayer(layerCallerOf(bridge.call.bind(bridge)), 'leaves', 'gone', session),
+    );
+    return this.#feeds;
   }
 
   onNotice(from: string, notice: number | undefined): void {

@@ -55,6 +55,8 @@ export class TopicCounters {
   readonly #now: () => number;
   readonly #all = new Counts();
   #byTopic = new Map<string, Counts>();
+  /** Among many topics, one gets its counters with its second message. Most never do, and cost only this entry. */
+  readonly #firsts = new Map<string, 'send' | 'receive'>();
 
   /** `now` is read for each message, so it has to be fast. */
   constructor(now: () => number) {
@@ -64,13 +66,13 @@ export class TopicCounters {
   sent(topic: string): void {
     const nowMs = this.#now();
     this.#all.send(nowMs);
-    this.#of(topic).send(nowMs);
+    if (!this.#notesFirst(topic, 'send')) this.#of(topic).send(nowMs);
   }
 
   received(topic: string): void {
     const nowMs = this.#now();
     this.#all.receive(nowMs);
-    this.#of(topic).receive(nowMs);
+    if (!this.#notesFirst(topic, 'receive')) this.#of(topic).receive(nowMs);
   }
 
   gap(topic: string): void {
@@ -93,11 +95,20 @@ export class TopicCounters {
     ];
   }
 
+  #notesFirst(topic: string, kind: 'send' | 'receive'): boolean {
+    if (this.#byTopic.size < COUNTED_MAX / 2 || this.#byTopic.has(topic) || this.#firsts.has(topic)) return false;
+    if (this.#firsts.size >= COUNTED_MAX) this.#firsts.clear();
+    this.#firsts.set(topic, kind);
+    return true;
+  }
+
   #of(topic: string): Counts {
     let counts = this.#byTopic.get(topic);
     if (counts) return counts;
     if (this.#byTopic.size >= COUNTED_MAX) this.#byTopic = this.#busiest(COUNTED_MAX / 2);
     counts = new Counts();
+    const first = this.#firsts.get(topic);
+    if (first && this.#firsts.delete(topic)) counts[first](this.#now());
     this.#byTopic.set(topic, counts);
     return counts;
   }

@@ -70,6 +70,7 @@ export interface SubscriptionsPort {
   changed(change: InterestChange): void;
 }
 
+const PUBLISH_FORMS = { self: BOOLEAN };
 const FORMS = { prefix: BOOLEAN, onGap: AS_IS };
 
 /** The listeners of topics, on the application's thread. */
@@ -79,8 +80,10 @@ export class Subscriptions {
   readonly #withGaps = new Set<Subscription>();
   readonly #names = new TopicNames();
   readonly #counters: TopicCounters;
+  readonly #topicsMax: number;
 
-  constructor(port: SubscriptionsPort, counters: TopicCounters) {
+  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX) {
+    this.#topicsMax = topicsMax;
     this.#port = port;
     this.#counters = counters;
   }
@@ -97,8 +100,8 @@ export class Subscriptions {
     const isPrefix = booleanArgument('prefix', optionsArgument(options, FORMS).prefix, false);
     const subscription = { topic, listener, onGap: options.onGap };
     functionArgument('onGap', subscription.onGap);
-    if (this.index.size >= TOPICS_MAX && !this.index.has(topic, isPrefix))
-      throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: a member has at most ${TOPICS_MAX} topics; use a prefix`);
+    if (this.index.size >= this.#topicsMax && !this.index.has(topic, isPrefix))
+      throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: expected at most ${this.#topicsMax} topics; use a prefix`);
     if (subscription.onGap && this.#withGaps.add(subscription).size === 1) this.#port.watchGaps();
     if (this.index.add(topic, isPrefix, subscription)) this.#port.changed({ topic, isPrefix, isWanted: true });
     return this.#remove.bind(this, subscription, isPrefix);
@@ -135,4 +138,9 @@ export class Subscriptions {
     }
     if (errors.length > 0) throw errors[0];
   }
+}
+
+/** Whether a message also goes to the subscribers in its publisher's process. */
+export function selfOption(options: PublishOptions | undefined): boolean {
+  return options === undefined || booleanArgument('self', optionsArgument(options, PUBLISH_FORMS).self, true);
 }

@@ -16,15 +16,25 @@ import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
 import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { Answers } from '../features/requests.ts';
-import { dataArgument, msArgument, optionsArgument, targetArgument, targetsArgument } from '../input/arguments.ts';
+import { type PublishOptions, type SubscriptionOptions, selfOption, type TopicListener } from '../features/topics.ts';
+import {
+  dataArgument,
+  msArgument,
+  optionsArgument,
+  targetArgument,
+  targetsArgument,
+  topicArgument,
+} from '../input/arguments.ts';
 import { findSeeds } from '../input/find-seeds.ts';
 import { assertStarted, checkEventNames, type EventNames } from '../input/mistakes.ts';
 import type { Seeds } from '../seeds/lookup.ts';
 import { type AskCore, LeafMap } from './map.ts';
 import { LeafOffers } from './offers.ts';
 import { type LeafOptions, type LeafSettings, leafSettings } from './options.ts';
+import { LeafPublisher } from './publisher.ts';
 import { LeafRegistry } from './registry.ts';
 import { encodeMixed, parseMixed, piecesOf } from './request.ts';
+import { LeafSubscriber } from './subscriber.ts';
 
 /** How long start() waits for a core member, ms. */
 const START_MS = 5000;
@@ -34,6 +44,8 @@ const START_NAMED_MS = 9000;
 const RESOLVE_MS = 10_000;
 /** How long core members have for an answer, ms. */
 const ANSWER_MS = 10_000;
+/** The same for topics. It outlasts a poll and all retransmissions, so no request arrives after its successor. */
+const TOPICS_MS = 60_000;
 const ASK_TIMEOUT_MS = 5000;
 
 /** A message for a leaf. */
@@ -86,6 +98,15 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core),
     () => this.#engine.homes,
   );
+  readonly #subscriber = new LeafSubscriber({
+    cores: () => this.#engine.homes,
+    ask: (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core, TOPICS_MS),
+    warn: (code, message) => this.#log('warn', { code }, message),
+  });
+  readonly #publisher = new LeafPublisher(async (request, data) =>
+    this.#request(FRAME.ask, [encodeMixed(request, data)], await this.#home(), TOPICS_MS),
+  );
+  #onPlan: (() => void) | undefined;
   readonly #resolver: NodeJS.Timeout;
 
   private constructor(settings: LeafSettings, seeds: readonly Address[], Engine: typeof LeafEngine) {
@@ -211,6 +232,29 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     await this.#request(FRAME.send, [textField(name), messageArgument('send', data)]);
   }
 
+  /** Calls `listener` with each message that is published with this topic: see Cluster.subscribe(). */
+  subscribe(topic: string, listener: TopicListener, options?: SubscriptionOptions): () => void {
+    return this.#subscriber.subscriptions.add(topic, listener, options);
+  }
+
+  /** Resolves when the publishers know the subscriptions so far. Rejects when no core member takes them in 10 s. */
+  subscribed(): Promise<void> {
+    return this.#subscriber.subscribed();
+  }
+
+  /**
+   * Publishes up to 64 KiB through a core member, and resolves when that member has the message. After ERR_TIMEOUT, it
+   * may still have been published.
+   */
+  async publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
+    topicArgument(topic);
+    const [bytes, isForSelf] = [messageArgument('publish', data), selfOption(options)];
+    if (this.#stopping) throw stopped();
+    const sent = this.#publisher.publish(topic, bytes);
+    if (isForSelf) this.#subscriber.deliver(this.name, topic, bytes.slice());
+    await sent;
+  }
+
   /** Names of the core members to which another leaf is attached; empty when there is no such leaf. */
   async find(name: string): Promise<string[]> {
     const fields = new ByteReader(await this.#request(FRAME.find, [textField(targetArgument('name', name))]));
@@ -257,6 +301,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /** Notifies the core members that the leaf is leaving, then stops. `await using` does the same. */
   async leave(): Promise<void> {
+    if (this.#publisher.settled) await this.#publisher.settled;
     this.#engine.leave();
     await this.stop();
   }
@@ -275,12 +320,14 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   async #shutDown(): Promise<void> {
     this.#forgetSignal();
     this.#lookups.abort();
+    this.#subscriber.stop();
     this.#endStart();
     clearTimeout(this.#timer);
     clearInterval(this.#resolver);
     await this.#socket.close();
     this.#engine.leave();
     this.#offers.end();
+    this.#onPlan?.();
     this.#log('info', {}, 'leaf stopped');
   }
 
@@ -292,8 +339,22 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#request(FRAME.ask, [encodeMixed(request, data)]);
 
   /** Sends a request to the core member `core`, or to any core member if it is omitted. Resolves with the answer. */
-  #request(type: number, fields: readonly Uint8Array[], core?: number): Promise<Uint8Array> {
-    return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, core));
+  #request(type: number, fields: readonly Uint8Array[], core?: number, ms = ANSWER_MS): Promise<Uint8Array> {
+    return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ms, done, core));
+  }
+
+  /** The oldest long-term session. A temporary one could be closed under a request that must not be repeated. */
+  #home(): Promise<number | undefined> {
+    return new Promise<number | undefined>((resolve, reject) => {
+      const timer = setTimeout(() => reject(noAnswer()), ANSWER_MS);
+      this.#onPlan = () => {
+        if (this.#engine.homes.length === 0 && !this.#stopping) return;
+        clearTimeout(timer);
+        this.#onPlan = undefined;
+        resolve(this.#engine.homes[0]);
+      };
+      this.#onPlan();
+    });
   }
 
   /** Waits for the answer of a core member. */
@@ -306,7 +367,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     });
     if (this.#stopping) throw stopped();
     if (isDone && data) return data;
-    throw data ? errorOf(textOf(data)) : new HearsayError('ERR_TIMEOUT', 'no core member has answered in time');
+    throw data ? errorOf(textOf(data)) : noAnswer();
   }
 
   #onEvent(event: LeafEvent): void {
@@ -354,6 +415,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   /** Sets the timer for the engine. */
   #plan(): void {
     this.#offers.renew();
+    this.#subscriber.renew();
+    this.#onPlan?.();
     const { dueMs } = this.#engine;
     if (this.#stopping || dueMs === this.#dueMs) return;
     this.#dueMs = dueMs;
@@ -424,6 +487,10 @@ async function resolved({ seeds, lookUp }: LeafSettings, stopped?: AbortSignal):
   );
   if (others.length > 0) return [...others, ...neighbours];
   throw new HearsayError('ERR_RESOLVE_FAILED', problems.join('; '));
+}
+
+function noAnswer(): HearsayError {
+  return new HearsayError('ERR_TIMEOUT', 'no core member has answered in time');
 }
 
 function messageArgument(what: string, data: unknown): Uint8Array {

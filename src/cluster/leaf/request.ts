@@ -1,6 +1,8 @@
 import type { ServiceOptions } from '../../registry/registration.ts';
 import type { Meta, ServiceStatus } from '../../registry/types.ts';
+import type { InterestChange } from '../../topics/topic-index.ts';
 import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
+import type { TopicGap } from '../features/topics.ts';
 
 /** A service that a leaf offers. */
 export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'> {
@@ -8,8 +10,24 @@ export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'>
   readonly host?: string | undefined;
 }
 
+/** The most topics and prefixes to which one leaf subscribes. */
+export const LEAF_TOPICS_MAX = 1024;
+
+/** A feed is a leaf's queue of published messages at a core member. A higher `feed` replaces it with an empty one. */
+export type TopicRequest =
+  | { readonly do: 'subscribe'; readonly feed: number; readonly changes: readonly InterestChange[] }
+  | { readonly do: 'poll'; readonly feed: number }
+  | { readonly do: 'publish'; readonly messages: readonly (readonly [topic: string, length: number])[] };
+
+/** The answer to `poll`. The data of the messages follow it, and the gap comes after them. */
+export interface Polled {
+  readonly messages: readonly (readonly [from: string, topic: string, length: number])[];
+  readonly gap: TopicGap['reason'] | undefined;
+}
+
 /** A request of a leaf to the program of its core member. Values and data follow it as raw bytes. */
 export type LeafRequest =
+  | TopicRequest
   | { readonly do: 'get' | 'delete'; readonly map: string; readonly key: string }
   | { readonly do: 'set'; readonly map: string; readonly key: string; readonly ttlMs?: number | undefined }
   | { readonly do: 'entries'; readonly map: string; readonly prefix: string }

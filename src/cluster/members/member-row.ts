@@ -4,7 +4,8 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, type Status } from '../../wire/constants.ts';
+import { announcesMaps, repairsItself } from '../../wire/capabilities.ts';
+import { EVIDENCE, EXT, type Status } from '../../wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
@@ -84,10 +85,10 @@ export class MemberRow implements MemberInfo {
     return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.packed) !== 0;
   }
   get isRepaired(): boolean {
-    return ((this.words[(this.profileAt + PROFILE.layers) >> 2] as number) & REPAIR_BIT) !== 0;
+    return repairsItself(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
   }
   get announcesMaps(): boolean {
-    return ((this.words[(this.profileAt + PROFILE.layers) >> 2] as number) & MAPS_BIT) !== 0;
+    return announcesMaps(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
   }
 
   /** The offset of the profile in `bytes`. */

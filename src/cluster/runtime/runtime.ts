@@ -21,6 +21,7 @@ import { HeartbeatTable, ONE_ROW } from '../../transport/heartbeat-table.ts';
 import type { NetTransport } from '../../transport/net-transport.ts';
 import type { StreamConnection, Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
+import { Backoff } from '../../util/backoff.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { addonEnvelope } from '../../wire/addon-envelope.ts';
@@ -47,8 +48,9 @@ import { PoolJobs } from './pool-jobs.ts';
 import { REFUSED, SerfPool } from './serf-pool.ts';
 import { joinFailed } from './targets.ts';
 
-/** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed, ms. */
-const JOIN_RETRY_MS = 250;
+/** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed. */
+const JOIN_RETRY = { firstMs: 100, maxMs: 1000 };
+const SEEN_POLL_MS = 250;
 
 /**
  * The largest `stallAfterMs` with which links (persistent connections to other members) are handed to the program's
@@ -437,16 +439,19 @@ export class NodeRuntime {
    * happened by `untilMs`.
    */
   async #joinUntil(untilMs: number, seeds: readonly string[], commands: CommandRunner): Promise<boolean> {
-    let isTrying = false;
+    const backoff = new Backoff(JOIN_RETRY, Math.random);
+    let retryMs = 0;
     const end = (): void => {
-      isTrying = false;
+      retryMs = Math.min(this.#now() + backoff.next(), untilMs - SEEN_POLL_MS);
     };
     while (this.#now() < untilMs) {
       // Poll `isSeen` instead of awaiting the join. The join ends only when its slowest seed has answered or failed,
       // and a faster seed may have accepted us long before.
-      if (!isTrying) commands.call('join', seeds).then(end, end);
-      isTrying = true;
-      await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));
+      if (this.#now() >= retryMs) {
+        retryMs = Number.POSITIVE_INFINITY;
+        commands.call('join', seeds).then(end, end);
+      }
+      await new Promise((resolve) => setTimeout(resolve, SEEN_POLL_MS));
       this.#assertRunning();
       if (this.#engine.isSeen) return true;
     }

@@ -1,4 +1,5 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { backoffMs } from '../../util/backoff.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
 /**
@@ -34,8 +35,9 @@ export const REQUESTS_PER_STEP = 20;
 export const STEP_MS = 10;
 /** A request over a stream counts as this many packets. */
 const STREAM_WEIGHT = 10;
-/** Retransmission interval of an unanswered request, ms. */
-const REPEAT_MS = 500;
+/** Retransmission of an unanswered request. It backs off after more attempts than packet loss can explain. */
+const REPEAT = { firstMs: 500, maxMs: 4000 };
+const STEADY_ATTEMPTS = 20;
 /**
  * When members fail or leave, requests stop waiting for their answers after this delay, ms. The delay lets us handle
  * many member changes in one batch. It also leaves time for the answer of a member that leaves in response to the
@@ -87,6 +89,7 @@ interface OpenRequest {
   readonly ask: Ask;
   readonly to: string;
   readonly dueMs: number;
+  readonly attempts?: number;
 }
 
 export interface AskerPort {
@@ -192,13 +195,15 @@ export class Asker {
   }
 
   /** Sends a request if it has no answer yet. Returns how much it counts towards REQUESTS_PER_STEP, in packets. */
-  #send(nowMs: number, { ask, to }: OpenRequest): number {
+  #send(nowMs: number, { ask, to, attempts = 0 }: OpenRequest): number {
     if (!ask.waiting.has(to) || !this.#asks.has(ask.id)) return 0;
     if (!this.#port.send(nowMs, to, ask.id, ask.data)) {
       this.onAnswer(ask.id, to, Uint8Array.of(OUTCOME.unable));
       return 0;
     }
-    this.#repeats.push({ ask, to, dueMs: nowMs + REPEAT_MS });
+    const dueMs = nowMs + backoffMs(REPEAT, Math.max(1, attempts + 2 - STEADY_ATTEMPTS), 0);
+    const at = this.#repeats.findLastIndex((other) => other.dueMs <= dueMs) + 1;
+    this.#repeats.splice(at, 0, { ask, to, dueMs, attempts: attempts + 1 });
     return ask.data.length > PACKET_DATA_MAX ? STREAM_WEIGHT : 1;
   }
 

@@ -2,11 +2,13 @@ import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesOf, concatBytes, keepable } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { EXT, MESSAGING_BIT, STATUS } from '../../wire/constants.ts';
+import { readsBatches } from '../../wire/capabilities.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { BuiltInLayer, BuiltInPort } from '../built-in.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
+import { IncapableMembers } from '../table/incapable-members.ts';
 import type { ZoneScope } from '../table/scope.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { LayerGossip } from './layer-gossip.ts';
@@ -502,7 +504,7 @@ export class Layers {
   #port(running: Running): BuiltInPort {
     const { config, emit, prng, members, stats, timers } = this.#context;
     const refs = this.#refs;
-    const readsBatches = (slot: number): boolean => (members.layers(slot) & MESSAGING_BIT) !== 0;
+    let withoutBatches: IncapableMembers | undefined;
     return {
       host: this.#context.host,
       report: (feature, from = '', payload = NO_BYTES, isBatch = false) =>
@@ -545,14 +547,11 @@ export class Layers {
       ),
       deliverBroadcast: (id, origin, payload) => this.#carrier.deliverBroadcast(id, origin, payload),
       deliverBatch: this.#carrier.deliverBatch,
-      readsBatches: (member) => refs.slotOf(member) >= 0 && readsBatches(refs.slotOf(member)),
-      allReadBatches: (ofLayer) =>
-        members
-          .slots()
-          .every(
-            (slot) =>
-              readsBatches(slot) || members.status(slot) > STATUS.suspect || (ofLayer && !this.#has(running, slot)),
-          ),
+      readsBatches: (member) => refs.slotOf(member) >= 0 && readsBatches(members.layers(refs.slotOf(member))),
+      allReadBatches: (ofLayer) => {
+        withoutBatches ??= new IncapableMembers(this.#context, readsBatches);
+        return !withoutBatches.some((slot) => !ofLayer || this.#has(running, slot));
+      },
       emitBatch: (payload, from) => emit({ type: 'layer', layer: running.kind.name, from, payload, isBatch: true }),
       sendPlainBroadcast: (to, id, origin, payload) => {
         const slot = refs.slotOf(to);

@@ -1,6 +1,7 @@
 import type { Address } from '../../util/address.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
-import { MESSAGE, MESSAGING_BIT } from '../../wire/constants.ts';
+import { acceptsAllLinks } from '../../wire/capabilities.ts';
+import { MESSAGE } from '../../wire/constants.ts';
 import { decodeMessage } from '../../wire/decode.ts';
 import { fitsLink, packLayerFrame } from '../../wire/layer-frame.ts';
 import type { StreamEnvelope } from '../../wire/stream.ts';
@@ -126,7 +127,7 @@ export class Streams {
   ): LinkMessage | undefined {
     const { members, self } = this.#context;
     if (
-      (self.layers & members.layers(slot) & MESSAGING_BIT) === 0 ||
+      !acceptsAllLinks(self.layers & members.layers(slot)) ||
       !fitsLink(message.length + (tail?.length ?? 0), isDense)
     )
       return undefined;

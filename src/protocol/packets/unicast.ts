@@ -1,7 +1,8 @@
 import type { Address } from '../../util/address.ts';
 import { concatBytes, totalLength } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { MESSAGE, START_BIT } from '../../wire/constants.ts';
+import { readsSenderTags } from '../../wire/capabilities.ts';
+import { MESSAGE } from '../../wire/constants.ts';
 import { remoteErrorOf } from '../../wire/decode.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
 import { CRC_HEADER_BYTES } from '../../wire/packet.ts';
@@ -85,7 +86,7 @@ export class Unicast {
     const { members, self } = this.#context;
     outbox.reserve(1 + payload.length + SENDER_TAG_BYTES);
     let end = encodeUser(outbox.bytes, outbox.top, payload, type);
-    const readsTags = type === MESSAGE.layer && slot >= 0 && (members.layers(slot) & START_BIT) !== 0;
+    const readsTags = type === MESSAGE.layer && slot >= 0 && readsSenderTags(members.layers(slot));
     if (readsTags && payload.length + SENDER_TAG_BYTES <= this.limit(false)) {
       outbox.bytes[outbox.top + 1] = (payload[0] as number) | TAGGED;
       outbox.bytes.set(self.tag, end);

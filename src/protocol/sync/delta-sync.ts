@@ -2,7 +2,8 @@ import { grownDigestArena } from '../../kernels/arenas/digest.ts';
 import type { Digest } from '../../kernels/contract.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { atOnce, type SlicedTask } from '../../util/sliced-task.ts';
-import { DIGEST_CELL_BYTES, EXT, START_BIT } from '../../wire/constants.ts';
+import { announcesStart } from '../../wire/capabilities.ts';
+import { DIGEST_CELL_BYTES, EXT } from '../../wire/constants.ts';
 import {
   decodeSync,
   encodeSyncInTurns,
@@ -164,7 +165,7 @@ export class DeltaSync {
     const to = members.address(slot);
     stats.pushPullsStarted++;
     stats.syncsStarted++;
-    const version = (members.layers(slot) & START_BIT) === 0 ? SYNC_VERSION.plain : SYNC_VERSION.withStarts;
+    const version = announcesStart(members.layers(slot)) ? SYNC_VERSION.withStarts : SYNC_VERSION.plain;
     const conversation = { with: slot, version, key: announcement.key, salt: announcement.salt };
     const preparation = this.#prepare(conversation, announcement);
     this.#streams.start({

@@ -2,7 +2,8 @@ import type { PacketCodec } from '../../kernels/contract.ts';
 import { RECORD, RECORD_FLAG } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { HASH_START, mixBits } from '../../util/hash.ts';
-import { MESSAGE, START_BIT, START_BYTES, STATUS } from '../../wire/constants.ts';
+import { announcesStart } from '../../wire/capabilities.ts';
+import { MESSAGE, START_BYTES, STATUS } from '../../wire/constants.ts';
 import type { AliveParts } from '../../wire/messages.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -134,7 +135,7 @@ export class RecordView implements AliveParts {
     return this.#word(RECORD.nameOffset + 4);
   }
   get startAt(): number {
-    return this.fromLength === START_BYTES && (this.layers & START_BIT) !== 0 ? this.fromAt : -1;
+    return this.fromLength === START_BYTES && announcesStart(this.layers) ? this.fromAt : -1;
   }
   get vsnAt(): number {
     return this.#at + RECORD.vsn;

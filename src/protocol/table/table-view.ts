@@ -4,7 +4,8 @@ import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, MAPS_BIT, REPAIR_BIT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
+import { acceptsWatches, announcesMaps, repairsItself } from '../../wire/capabilities.ts';
+import { EVIDENCE, EXT, STATUS, type Status } from '../../wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
 import {
@@ -153,11 +154,11 @@ export class TableView {
   }
   /** True when the member supports crash detection through watch connections (it has announced WATCH_BIT). */
   canWatch(slot: number): boolean {
-    return (this.layers(slot) & WATCH_BIT) !== 0;
+    return acceptsWatches(this.layers(slot));
   }
   /** True when the member detects missed updates itself, from the digests in heartbeats (it announced REPAIR_BIT). */
   isRepaired(slot: number): boolean {
-    return (this.layers(slot) & REPAIR_BIT) !== 0;
+    return repairsItself(this.layers(slot));
   }
   isSelf(slot: number): boolean {
     return ((this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.self) !== 0;
@@ -313,7 +314,7 @@ export class TableView {
       replicates: (ext & EXT.state) !== 0,
       unpacks: (ext & EXT.packed) !== 0,
       isRepaired: this.isRepaired(slot),
-      announcesMaps: (this.layers(slot) & MAPS_BIT) !== 0,
+      announcesMaps: announcesMaps(this.layers(slot)),
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
       startedMs: this.startedMs(slot),

@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { stopChild } from '../children.ts';
 import { POLL, type Project, type Untyped } from './project.ts';
 
-type Kind = 'default' | 'redis' | 'hearsay';
+type Kind = 'default' | 'redis' | 'hearsay' | 'publish';
 /** Runs on the first server. `socket` is its own client, and `n` the number of the step. */
 type Step = (nsp: Untyped, socket: Untyped, n: number) => unknown;
 
@@ -79,13 +79,13 @@ export function describeSocketIoDifferential(project: Project): void {
     }
 
     /** Each call joins the members in `seeds`, and adds its own. */
-    async function hearsayAdapter(seeds: string[], load = project.require) {
+    async function hearsayAdapter(seeds: string[], load = project.require, adapterOptions = {}) {
       const options = { name: `io-${seeds.length}`, bind: '127.0.0.1:0', seeds, profile: 'lan' };
       const cluster = await load('hearsay').Cluster.start(options);
       seeds.push(cluster.self.address);
       cleanups.push(() => cluster.stop());
       const logger = { warn: (_: object, text: string) => warnings.push(text) };
-      return load('hearsay/socket.io').createAdapter(cluster, { logger });
+      return load('hearsay/socket.io').createAdapter(cluster, { logger, ...adapterOptions });
     }
 
     async function serve(options: object): Promise<Untyped> {
@@ -105,7 +105,12 @@ export function describeSocketIoDifferential(project: Project): void {
       if (kind === 'default') return Array(2).fill(await serve(options));
       const seeds: string[] = [];
       const start = async () =>
-        serve({ ...options, adapter: await (kind === 'redis' ? redisAdapter() : hearsayAdapter(seeds)) });
+        serve({
+          ...options,
+          adapter: await (kind === 'redis'
+            ? redisAdapter()
+            : hearsayAdapter(seeds, project.require, kind === 'publish' ? { via: kind } : {})),
+        });
       return [await start(), await start()];
     }
 
@@ -148,7 +153,9 @@ export function describeSocketIoDifferential(project: Project): void {
       [['default', 'redis'], STEPS],
       [['default'], STEPS_WITHOUT_REDIS],
     ] as const)('30 generated scripts have the same results as with the adapters %j', async (kinds, steps) => {
-      const [ours, ...others] = await Promise.all(['hearsay' as const, ...kinds].map((kind) => startPair(kind)));
+      const [ours, ...others] = await Promise.all(
+        ['hearsay' as const, 'publish' as const, ...kinds].map((kind) => startPair(kind)),
+      );
       const scripts = fc.array(fc.constantFrom(...Object.keys(steps)), { minLength: 12 });
       for (const names of fc.sample(scripts, { seed: 1, numRuns: 30 })) {
         const script = names.map((name) => steps[name]);
@@ -157,30 +164,39 @@ export function describeSocketIoDifferential(project: Project): void {
       }
     });
 
-    it.each(['default', 'redis', 'hearsay'] as const)('%s: a new namespace lists all sockets', async (kind) => {
-      const counts: unknown[] = [];
-      for (const io of await startPair(kind))
-        counts.push(...(await once(connect(io, '/doc-new', { wantsCount: true }), 'count')));
-      expect(counts).toEqual([1, 2]);
-    });
+    it.each(['default', 'redis', 'hearsay', 'publish'] as const)(
+      '%s: a new namespace lists all sockets',
+      async (kind) => {
+        const counts: unknown[] = [];
+        for (const io of await startPair(kind))
+          counts.push(...(await once(connect(io, '/doc-new', { wantsCount: true }), 'count')));
+        expect(counts).toEqual([1, 2]);
+      },
+    );
 
-    it.each(['redis', 'hearsay'] as const)('%s: no request waits for a server without the namespace', async (kind) => {
-      const nsp = (await startPair(kind))[1].of('/alone');
-      const requests = [nsp.fetchSockets(), nsp.serverSideEmitWithAck('x')];
-      expect(await Promise.all(requests)).toEqual([[], []]);
-      expect(await nsp.timeout(30_000).emitWithAck('x')).toEqual([]);
-    });
+    it.each(['redis', 'hearsay', 'publish'] as const)(
+      '%s: no request waits for a server without the namespace',
+      async (kind) => {
+        const nsp = (await startPair(kind))[1].of('/alone');
+        const requests = [nsp.fetchSockets(), nsp.serverSideEmitWithAck('x')];
+        expect(await Promise.all(requests)).toEqual([[], []]);
+        expect(await nsp.timeout(30_000).emitWithAck('x')).toEqual([]);
+      },
+    );
 
-    it.each(['default', 'redis', 'hearsay'] as const)('%s: an event before close() arrives', async (kind) => {
-      const [io] = await startPair(kind);
-      const client = connect(io, '/');
-      await once(client, 'connect');
-      io.emit('over', 1);
-      expect((await Promise.all([once(client, 'over'), io.close()]))[0]).toEqual([1]);
-    });
+    it.each(['default', 'redis', 'hearsay', 'publish'] as const)(
+      '%s: an event before close() arrives',
+      async (kind) => {
+        const [io] = await startPair(kind);
+        const client = connect(io, '/');
+        await once(client, 'connect');
+        io.emit('over', 1);
+        expect((await Promise.all([once(client, 'over'), io.close()]))[0]).toEqual([1]);
+      },
+    );
 
     it('connectionStateRecovery adds no argument, as with Redis, and causes a warning', async () => {
-      for (const kind of ['redis', 'hearsay'] as const) {
+      for (const kind of ['redis', 'hearsay', 'publish'] as const) {
         const { received } = await play(await startPair(kind, { connectionStateRecovery: {} }), [STEPS['all']]);
         expect(received).toEqual(Array(2).fill([[0], 'end']));
       }
