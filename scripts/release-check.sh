@@ -1,14 +1,26 @@
 #!/usr/bin/env bash
 # `make release-check`: what is too slow for .ci/run. It goes on after a failure, and lists the failures at the end.
+# A second run on the same code skips the checks that have passed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 export CI=true
 
+if ! command -v redis-server >/dev/null || ! command -v nats-server >/dev/null; then
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends redis-server nats-server || exit 2
+fi
+
+mkdir -p out
+passed="out/release-check-$({ git rev-parse HEAD && git diff HEAD; } | git hash-object --stdin)"
 failed=()
 # check TARGET [ARGS]
 check() {
   local began=$SECONDS
-  make "$1" ARGS="${2:-}" || failed+=("make $*")
+  if grep -sqxF -- "$*" "$passed"; then
+    echo "make $* has passed before"
+    return
+  fi
+  if make "$1" ARGS="${2:-}"; then echo "$*" >>"$passed"; else failed+=("make $*"); fi
   echo "make $* took $((SECONDS - began)) s"
 }
 

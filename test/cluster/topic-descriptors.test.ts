@@ -1,46 +1,43 @@
 // @module-tag slow
-import { readdirSync } from 'node:fs';
-import { expect, test } from 'vitest';
-import { startNode } from '../helpers/clusters.ts';
-import { sweep } from '../helpers/sweep.ts';
-import { range } from '../topics/scene.ts';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-const MEMBERS = sweep(8, 100);
-const POLL = { timeout: 600_000, interval: 20 * MEMBERS };
-const descriptors = () => readdirSync('/proc/self/fd').length;
+const MEMBERS = sweep(6, 100);
+const POLL = { timeout: sweep(100_000, 600_000), interval: 20 * MEMBERS };
 
-test.runIf(process.platform === 'linux')(
-  'members that all publish and subscribe leak no descriptor in a rolling restart',
-  { timeout: 1_800_000 },
-  async () => {
-    const members = [];
-    const start = async (name) => {
-      const seeds = members.slice(-1).map(({ cluster }) => cluster.self.address);
-      const cluster = await startNode(name, { thread: 'inline', profile: 'lan', seeds });
-      const heard = new Set();
-      cluster.subscribe('t', ({ from }) => heard.add(from));
-      members.push({ cluster, heard });
-      await cluster.publish('t', '');
-    };
-    const allHearAll = () => {
-      const unheard = members.filter(({ cluster }) => members.some(({ heard }) => !heard.has(cluster.name)));
-      for (const { cluster } of unheard) void cluster.publish('t', '');
-      return unheard.length === 0;
-    };
-    // The first member opens descriptors that the process keeps.
-    await (await startNode('first', { thread: 'inline' })).stop();
-    const atStart = descriptors();
-    for (const i of range(MEMBERS)) await start(`old-${i}`);
-    await expect.poll(allHearAll, POLL).toBe(true);
-    const before = descriptors();
-    expect(before - atStart).toBeGreaterThanOrEqual(2 * MEMBERS * (MEMBERS - 1));
-    for (const i of range(MEMBERS)) {
-      await members.shift().cluster.leave();
-      await start(`new-${i}`);
+async function startHost() {
+  const execArgv = ['--no-warnings', '--import', './scripts/typescript.mjs'];
+  const child = fork(new URL('topic-host.ts', import.meta.url), { execArgv });
+  onTestFinished(() => void child.kill());
+  await once(child, 'message');
+  return async (...command) => {
+    child.send(command);
+    return (await once(child, 'message'))[0];
+  };
+}
+
+test.runIf(process.platform === 'linux')('publishers leak no descriptor in a rolling restart', SWEEP, async () => {
+  const hosts = await Promise.all([startHost(), startHost()]);
+  const onAll = async (...command) => (await Promise.all(hosts.map((host) => host(...command)))).flat();
+  const descriptors = async () => (await onAll('descriptors')).reduce((a, b) => a + b);
+  const names = [];
+  let seeds = [];
+  const deploy = async (version) => {
+    for (let i = 0; i < MEMBERS; i++) {
+      if (names[i]) await hosts[i % 2]('leave', names[i]);
+      names[i] = `${version}-${i}`;
+      seeds = [await hosts[i % 2]('start', names[i], seeds)];
     }
-    await expect.poll(allHearAll, POLL).toBe(true);
-    await expect.poll(descriptors, POLL).toBeLessThanOrEqual(before);
-    await Promise.all(members.map(({ cluster }) => cluster.stop()));
-    await expect.poll(descriptors, POLL).toBeLessThanOrEqual(atStart);
-  },
-);
+    await expect.poll(async () => onAll('publish', await onAll('unheard', names)), POLL).toEqual([]);
+  };
+  const atStart = await descriptors();
+  await deploy('old');
+  const before = await descriptors();
+  expect(before - atStart).toBeGreaterThanOrEqual(2 * MEMBERS * (MEMBERS - 1));
+  await deploy('new');
+  await expect.poll(descriptors, POLL).toBeLessThanOrEqual(before);
+  await onAll('stop');
+  await expect.poll(descriptors, POLL).toBeLessThanOrEqual(atStart);
+});

@@ -257,3 +257,24 @@ describe('a deploy of cron', () => {
     expect(steps).toEqual(['start', 'end', 'start', 'end']);
   });
 });
+
+test('after a partition, neither side keeps a key that the other has invalidated', async () => {
+  const { invalidator } = await load('cache.ts');
+  const sim = new Simulation({ seed: 1 });
+  const names = ['a', 'b', 'c'];
+  for (const name of names) sim.addNode(name);
+  sim.joinAll();
+  const caches = names.map(() => new Set());
+  const invalidators = names.map((name, i) => invalidator(sim.cluster(name), caches[i]));
+  await sim.runAsync(3000);
+  let isCut = true;
+  sim.rule(({ from, to }) => (isCut && (from === 'c') !== (to === 'c') ? 'drop' : undefined));
+  await sim.runAsync(10_000);
+  for (const cache of caches) cache.add('x').add('y');
+  await Promise.all([invalidators[0]('x'), invalidators[2]('y')]);
+  await sim.runAsync(10_000);
+  expect(caches[0]).toContain('y');
+  isCut = false;
+  await sim.runAsync(6000);
+  expect(caches.flatMap((cache) => [...cache])).toEqual([]);
+});
