@@ -9,7 +9,10 @@ import type { Clock } from '../util/clock.ts';
 const TICK_MS_MIN = 5;
 
 /** What a node must provide to its maps. */
-export interface MapDriverPort extends MemberSource, MapProblems, Pick<ReplicatorOptions, 'kernel' | 'seed'> {
+export interface MapDriverPort
+  extends MemberSource,
+    MapProblems,
+    Pick<ReplicatorOptions, 'kernel' | 'seed' | 'setChecksum'> {
   readonly clock: Clock;
   /**
    * Announces to the other members that this node has maps. Once `done` is called, the node reports every membership
@@ -86,6 +89,18 @@ export class MapDriver {
     // Schedule the next turn before receive(), which calls the program's listeners and so may throw.
     this.#wake();
     this.#replicator.receive(this.#now(), from, bytes);
+  }
+
+  /** @internal See Replicator.repair(). */
+  repair(peer: string, mapId: number): void {
+    this.#wake();
+    this.#replicator.repair(this.#now(), peer, mapId);
+  }
+
+  /** @internal See Replicator.noteNoLayer(). */
+  noteNoLayer(member: string): void {
+    this.#wake();
+    this.#replicator.noteNoLayer(this.#now(), member);
   }
 
   /** Reads all members directly from the member table, without waiting for the events about them. */

@@ -1,10 +1,10 @@
 import type { BuiltInKind, BuiltInPort } from '../protocol/built-in.ts';
 import type { Layer, MemberRef } from '../protocol/layer.ts';
 import { MAPS_BIT } from '../wire/constants.ts';
-import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
+import { mapIdAt, NOTE } from '../wire/map-notes.ts';
 
 export interface MapUnicast {
-  /** The receiver's name. '' means that `data` is a control message for the local maps layer itself. */
+  /** The receiver's name. '' sends a NOTE.records to all members, through the slice leaders. */
   readonly to: string;
   readonly bytes: Uint8Array;
   readonly isReliable: boolean;
@@ -15,7 +15,11 @@ export interface MapUnicast {
 }
 
 /** What the maps of a node tell their engine. `open` announces that there is a map. */
-export type MapCommand = { readonly kind: 'open'; readonly id: number } | ({ readonly kind: 'send' } & MapUnicast);
+export type MapCommand =
+  | { readonly kind: 'open'; readonly id: number }
+  | ({ readonly kind: 'send' } & MapUnicast)
+  /** Sets the checksum that heartbeats carry for a map; undefined when the map has closed. */
+  | { readonly kind: 'checksum'; readonly mapId: number; readonly checksum: number | undefined };
 
 const MESSAGE = { kind: 'mapMessage' } as const;
 
@@ -54,14 +58,15 @@ export class Maps implements Layer {
   }
 
   checksumDiffers(id: number, member: MemberRef | undefined): void {
-    this.#port.report(MESSAGE, member?.name, Uint8Array.of(0, NOTE.differs, ...wordBytes(id)));
+    this.#port.report({ kind: 'mapDiffers', id }, member?.name);
   }
 
   run(command: MapCommand): void {
     if (command.kind === 'open') {
       this.#isOpen = true;
       this.#reportSent(command.id, true);
-    } else if (command.to === '') this.#takeNote(command.bytes);
+    } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
+    else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, 1), command.bytes);
     else this.#send(command);
   }
 
@@ -71,7 +76,7 @@ export class Maps implements Layer {
     // member.
     if (member === undefined) this.#reportSent(id, false);
     else {
-      if (!this.#port.has(member)) this.#port.report(MESSAGE, to, Uint8Array.of(0, NOTE.noLayer));
+      if (!this.#port.has(member)) this.#port.report({ kind: 'mapsUnsupported' }, to);
       this.#port.send(member, bytes, {
         isReliable,
         isDense,
@@ -84,13 +89,7 @@ export class Maps implements Layer {
     if (id !== 0) this.#port.report({ kind: 'mapSent', id, isWritten });
   }
 
-  #takeNote(note: Uint8Array): void {
-    if (note[1] === NOTE.records) {
-      this.#port.sendOnSlices(withHops(note, 1), note);
-      return;
-    }
-    const id = mapIdAt(note, 2);
-    const checksum = lastWord(note, 3 + (note[2] ?? 0));
+  #setChecksum(id: number, checksum: number | undefined): void {
     if (checksum === undefined) this.#ids.delete(id);
     else this.#ids.add(id);
     this.#port.setChecksum(id, checksum);

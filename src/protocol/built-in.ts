@@ -23,6 +23,10 @@ export type FeatureEvent =
 
 export type MapEvent =
   | { readonly kind: 'mapMessage' }
+  /** A ring neighbour has another checksum for the map with this id (see Layer.checksumDiffers()). */
+  | { readonly kind: 'mapDiffers'; readonly id: number }
+  /** The member speaks the first version of the map protocol, and so cannot share maps with us. */
+  | { readonly kind: 'mapsUnsupported' }
   /** The result of sending the message with this id. */
   | { readonly kind: 'mapSent'; readonly id: number; readonly isWritten: boolean };
 

@@ -6,7 +6,7 @@ import { Fifo } from '../util/fifo.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
 import { CHECKSUMS_MAX } from '../wire/digests.ts';
-import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
+import { mapIdAt, NOTE } from '../wire/map-notes.ts';
 import { DueQueue } from './due-queue.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
 import { recurringText } from './recurring-text.ts';
@@ -83,6 +83,8 @@ export interface ReplicatorOptions extends MapProblems {
    * it may jump.
    */
   readonly wallMs: () => number;
+  /** Gives the engine a map's checksum for its heartbeats; undefined when the map has closed. */
+  readonly setChecksum?: (mapId: number, checksum: number | undefined) => void;
   /** The kernel that decodes and hashes records. Default: the TypeScript twin. */
   readonly kernel?: MapRecords;
   /** Seed for all random choices. */
@@ -322,7 +324,7 @@ export class Replicator {
     replica.close(this.#options.now());
     open.handedOver?.();
     if (this.#isClosed) return;
-    if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
+    if (this.#hasRing) this.#setChecksum(prefix, undefined);
     this.#directory?.closed(map.name);
   }
 
@@ -368,19 +370,18 @@ export class Replicator {
   /** Handles a message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     const body = message.subarray(2);
-    if (message[0] === 0 && message[1] === NOTE.differs) this.#repair(nowMs, from, lastWord(message, 2));
-    else if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
+    if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
     else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
     else if (message[1] === NOTE.records) this.#receiveForMap(nowMs, from, asBody(body.subarray(1)));
     else if (message[1] === NOTE.clockAnswer) this.#clock.hear(nowMs, from, body);
     else if (message[1] === NOTE.clockRequest) {
       const answer = this.#clock.answer(nowMs, body);
       if (answer) this.#note(from, NOTE.clockAnswer, answer);
-    } else if (message[1] === NOTE.noLayer) this.#noteNoLayer(nowMs, from);
-    else if (message[1] !== NOTE.remote || this.#options.remote?.(from, body) !== true) this.stats.refused++;
+    } else if (message[1] !== NOTE.remote || this.#options.remote?.(from, body) !== true) this.stats.refused++;
   }
 
-  #noteNoLayer(nowMs: number, name: string): void {
+  /** @internal Called when a member lacks the layer of maps. */
+  noteNoLayer(nowMs: number, name: string): void {
     const peer = this.#peers.get(name);
     // The engine also knows no layers of a member that has just ended or restarted, whatever its release.
     if (!peer?.isLive || peer.announces) return;
@@ -388,8 +389,9 @@ export class Replicator {
     this.#options.cannotShare?.(name);
   }
 
-  #repair(nowMs: number, peer: string, id: number | undefined): void {
-    for (const open of this.#byId.get(id ?? Number.NaN) ?? []) this.#touch(open).replica.repair(nowMs, peer);
+  /** @internal Called when a ring neighbour has another checksum for the map with this id. */
+  repair(nowMs: number, peer: string, id: number): void {
+    for (const open of this.#byId.get(id) ?? []) this.#touch(open).replica.repair(nowMs, peer);
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
@@ -482,7 +484,7 @@ export class Replicator {
     if (hasMore) this.#touch(open);
     if (this.#hasRing && this.#holds(open) && replica.checksum !== open.checksum) {
       open.checksum = replica.checksum;
-      this.#note('', NOTE.checksum, concatBytes([prefix, wordBytes(open.checksum)]));
+      this.#setChecksum(prefix, open.checksum);
     }
     try {
       map.changes.deliver();
@@ -539,6 +541,11 @@ export class Replicator {
   #idOf(open: OpenMap, ticket: number): number {
     this.#tickets.set(++this.#lastId, { open, ticket });
     return this.#lastId;
+  }
+
+  #setChecksum(prefix: Uint8Array, checksum: number | undefined): void {
+    this.#options.setChecksum?.(mapIdAt(prefix, 0), checksum);
+    this.#options.wake();
   }
 
   #note(to: string, kind: number, body: Uint8Array, isReliable = false): void {

@@ -36,6 +36,7 @@ export class MapPort {
       announce: (done) => engine.driveMaps([{ kind: 'open', id: this.#idOf(done) }]),
       send: ({ to, bytes, isReliable, isDense }, sent) =>
         void this.#commands.push({ kind: 'send', to, bytes, isReliable, isDense, id: sent ? this.#idOf(sent) : 0 }),
+      setChecksum: (mapId, checksum) => void this.#commands.push({ kind: 'checksum', mapId, checksum }),
       flush: () => this.#flush(),
       ...mapWarnings(name, clock, warn),
     });
@@ -43,6 +44,8 @@ export class MapPort {
 
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
     if (event.kind === 'mapMessage') this.driver.receive(from, payload);
+    else if (event.kind === 'mapDiffers') this.driver.repair(from, event.id);
+    else if (event.kind === 'mapsUnsupported') this.driver.noteNoLayer(from);
     else {
       const done = this.#awaited.get(event.id);
       this.#awaited.delete(event.id);

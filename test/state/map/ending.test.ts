@@ -2,7 +2,6 @@
 // Maps that are closed, members that leave together, and zones that are lost.
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/util/prng.ts';
-import { NOTE } from '../../../src/wire/map-notes.ts';
 import { programs, range, text } from './simulated.ts';
 
 describe('close()', () => {
@@ -137,7 +136,7 @@ it('a member of this release is not reported as old when the engine has lost its
   const { sim, clusters, warnings } = await programs(['a', 'b']);
   for (const cluster of clusters) cluster.map('m');
   await sim.runAsync(3000);
-  for (const name of ['b', 'gone']) sim.node('a').maps.driver.receive(name, Uint8Array.of(0, NOTE.noLayer));
+  for (const name of ['b', 'gone']) sim.node('a').maps.driver.noteNoLayer(name);
   expect(warnings).toEqual([]);
 });
 
