@@ -74,7 +74,9 @@ const trials = await loadTrials(ROOT, [
   ),
 ]);
 // Older members need gossip, which exceeds the limits of `changes`, and flap in the partial partitions of `detector`.
-for (const kind of kindsOf(trials, sweep).filter((each) => each !== 'changes' && each !== 'detector')) {
+// They also lack what `messages` and `starved` check.
+const UNMIXED = ['changes', 'detector', 'messages', 'starved'];
+for (const kind of kindsOf(trials, sweep).filter((each) => !UNMIXED.includes(each))) {
   let failed = 0;
   for (const seed of sweep.seeds) {
     const { problem } = await (kind === 'soak' ? trials.soak(seed, { isMixed: true }) : trials[kind](seed));

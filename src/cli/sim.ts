@@ -37,6 +37,7 @@ const SUBJECTS = {
   cuts: 'a minority is cut off and returns, which must not harm the majority',
   changes: 'each kind of change is made once, and must reach every member soon, in about one packet',
   detector: 'proxies, firewalls, partial partitions and restarts, which must cause no false crash and no flapping',
+  starved: 'some members share a host whose CPU is too slow for ten seconds, and must recover with little to spare',
   overload: 'all members share a CPU that is too slow for ten seconds, while up to half of them die',
   messages: 'programs that publish, broadcast and send, while one is slow, blocked or cut off',
   chaos: 'up to 200 programs with default options that restart and are replaced',

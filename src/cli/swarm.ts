@@ -14,6 +14,7 @@ export type TrialSubject =
   | 'cuts'
   | 'changes'
   | 'detector'
+  | 'starved'
   | 'overload'
   | 'messages'
   | 'chaos'

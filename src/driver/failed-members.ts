@@ -60,9 +60,9 @@ export class FailedMembers {
     return due.reverse();
   }
 
-  /** The members that have failed since `ms`, the latest last. */
-  since(ms: number): FailedMember[] {
-    return [...this.#failed.values()].filter(({ atMs }) => atMs >= ms);
+  /** Our share of the members that have failed since `ms`, the latest last. About SEEKERS members pick each. */
+  since(ms: number, prng: Prng, alive: number): FailedMember[] {
+    return [...this.#failed.values()].filter(({ atMs }) => atMs >= ms && prng.unit() * alive < SEEKERS);
   }
 
   /**

@@ -40,7 +40,7 @@ export class Rejoiner {
   /**
    * The earliest failure time among the members that have returned since the last quick round (see QUICK_MS); Infinity
    * if none has. Other members that failed around that time or later may be back too, so the next quick round pings
-   * them.
+   * our share of them.
    *
    * If we had to refute an accusation, we were probably cut off ourselves. The current time then counts as such a
    * failure time.
@@ -122,7 +122,7 @@ export class Rejoiner {
       const { refutations } = engine.stats;
       if (refutations > this.#refutations) this.#absentSinceMs = Math.min(this.#absentSinceMs, clock.now());
       this.#refutations = refutations;
-      const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS);
+      const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS, prng, engine.aliveCount);
       this.#absentSinceMs = Number.POSITIVE_INFINITY;
       this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });

@@ -3,7 +3,8 @@ import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { Ping, type PingPort } from './ping.ts';
-import { indirectAckMs, isInFlight, SIZE_KEPT_MS, voteLateMs } from './timing.ts';
+import { announcedPauseMs } from './policies.ts';
+import { indirectAckMs, isInFlight, REFUTED_MS, SIZE_KEPT_MS, voteLateMs } from './timing.ts';
 import { POLL, type StageOf } from './transitions.ts';
 
 /**
@@ -49,15 +50,16 @@ export class MajorityPolls {
   /**
    * Starts a poll about the accused. Returns undefined when too few members are alive to win it.
    *
-   * If the accused has refuted an accusation before and has not crashed, the poll always starts, and asks all probers
+   * If the accused has refuted an accusation lately and has not crashed, the poll always starts, and asks all probers
    * at once. Such a member may be reachable by only a few others, and an indirect ack from one of them shows that it is
-   * alive.
+   * alive. That search is left out when announced pauses explain the earlier accusation.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
     this.noteSize(nowMs);
     const picked = kernels.table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
-    const isThorough = !hasCrashed && members.incarnation(accused) > 1;
+    const hasRefuted = members.incarnation(accused) > 1 && nowMs - members.statusSinceMs(accused) < REFUTED_MS;
+    const isThorough = !hasCrashed && hasRefuted && announcedPauseMs(this.#port.context, accused) === 0;
     if (!isThorough && members.livingCount - 2 < this.#size >> 1) return undefined;
     const probers = [...pickedSlots(kernels.table, picked)];
     return new MajorityPoll(this.#port, accused, hasCrashed, probers, this.#size, isThorough);

@@ -46,8 +46,13 @@ export function policyOf(context: Context, slot: number): SuspicionPolicy {
  * The extra time that a member gets to refute, ms. It allows for the process pauses that the member has announced, and
  * for long round trips (see FarthestMember).
  */
-export function allowanceMs({ farthest, members }: Context, slot: number): number {
-  return (PAUSE_ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0) + farthest.allowanceMs(slot);
+export function allowanceMs(context: Context, slot: number): number {
+  return announcedPauseMs(context, slot) + context.farthest.allowanceMs(slot);
+}
+
+/** How long a member may be silent because of the process pauses that it has announced, ms. */
+export function announcedPauseMs({ members }: Context, slot: number): number {
+  return PAUSE_ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0;
 }
 
 /**

@@ -4,7 +4,16 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { confirmingMs, confirmingStepMs, isLateOnRing, lateProbersMs, ringProbeMs, streamPingMs } from './timing.ts';
+import { announcedPauseMs } from './policies.ts';
+import {
+  confirmingMs,
+  confirmingStepMs,
+  isLateOnRing,
+  lateProbersMs,
+  pausedPingMs,
+  ringProbeMs,
+  streamPingMs,
+} from './timing.ts';
 import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
 
 /** The number of other members that must confirm that a member is silent, or that its host refuses connections. */
@@ -30,6 +39,8 @@ export class RingProbe extends Ping<ProbeParts> {
   stage: StageOf<typeof RING_PROBE> = 'direct';
   /** True once the ring has moved on to watch the next successor, while this probe is still running. */
   isSkipped = false;
+  /** The part of the member's announced pauses for which this probe has waited, ms. */
+  waitedMs = 0;
   readonly #ring: Ring;
   /**
    * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
@@ -83,6 +94,7 @@ export class RingProbe extends Ping<ProbeParts> {
     const { config } = this.port.context;
     this.port.pace.resume(nowMs);
     if (!this.isCurrent()) return;
+    if (this.#isDirect && this.#waitsForPause(nowMs, lateMs)) return;
     if (this.stage === 'direct' && lateMs > config.ringTimeoutMs) {
       this.#take('overload');
       this.endAt(this.endMs + lateMs + lateProbersMs(config, lateMs));
@@ -99,6 +111,27 @@ export class RingProbe extends Ping<ProbeParts> {
     if (isConfirming) this.stepAt(nowMs + confirmingStepMs(config));
     else if (this.#mayFollowFailure) this.#ring.skip(nowMs, this);
     if (this.#nacks < NACKS_NEEDED) this.#askProbers(nowMs);
+  }
+
+  /**
+   * Spends the allowance for the member's pauses before anybody else is asked, with pings that back off. A slow member
+   * would have to answer each indirect probe and each vote, and refute the suspicion, and that would keep it slow.
+   */
+  #waitsForPause(nowMs: number, lateMs: number): boolean {
+    const { context } = this.port;
+    const leftMs = announcedPauseMs(context, this.slot) - this.waitedMs;
+    if (leftMs <= 0) return false;
+    if (this.stage === 'direct') this.#take('overload');
+    else {
+      this.send(false);
+      // The member does not watch its own successor while it is paused.
+      if (!this.isSkipped) this.#ring.skip(nowMs, this);
+    }
+    const waitMs = Math.min(leftMs, pausedPingMs(context.config, this.waitedMs));
+    this.waitedMs += waitMs;
+    this.stepAt(nowMs + waitMs);
+    this.endAt(this.endMs + lateMs + waitMs);
+    return true;
   }
 
   /** Called when the time of a stage is over. */
@@ -237,7 +270,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.port.context.stats.ringProbesFailed++;
     const isCorroborated =
       this.#nacks >= NACKS_NEEDED || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
-    this.port.suspicions.accuse(nowMs, this, isCorroborated, poll);
+    this.port.suspicions.accuse(nowMs, this, isCorroborated, poll, this.waitedMs);
   }
 
   /** Pings the member over a stream. A living member answers there even if its UDP is blocked or its socket is full. */

@@ -6,7 +6,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { policyOf, SWIM } from './policies.ts';
+import { announcedPauseMs, policyOf, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { type EventOf, ROUND_ROBIN_PROBE, type StageOf } from './transitions.ts';
 
@@ -89,10 +89,13 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   override onStep(nowMs: number, lateMs: number): void {
     if (this.#stage !== 'direct') return;
     const { config, stats } = this.port.context;
-    if (isLateOnRoundRobin(config, lateMs) && this.#request === 0 && this.#isOnRing) {
+    const isOverloaded = isLateOnRoundRobin(config, lateMs) || announcedPauseMs(this.port.context, this.slot) > 0;
+    if (isOverloaded && this.#request === 0 && this.#isOnRing) {
       this.#take('overload');
       stats.probesDoubted++;
       this.#finish(nowMs, false);
+      // A ring probe waits for the member's pauses before it asks others.
+      if (!isLateOnRoundRobin(config, lateMs)) this.#roundRobin.ring.probe(this.slot);
       return;
     }
     this.port.pace.resume(nowMs);

@@ -32,10 +32,10 @@ export class Suspicions implements SuspicionTimers {
   readonly #checks: AccusationChecks;
   readonly #polls: MajorityPolls;
   /**
-   * Passes the poll from accuse() to start(). It cannot be an argument, because accuse() reaches start() only
+   * Passes the probe's results from accuse() to start(). They cannot be arguments, because accuse() reaches start() only
    * indirectly, through the change that it makes to the member table.
    */
-  #nextPoll: MajorityPoll | undefined;
+  #next: { readonly poll: MajorityPoll | undefined; readonly waitedMs: number } | undefined;
   readonly #returns = new RecentCount();
   #dampedUntilMs = LONG_AGO_MS;
 
@@ -65,13 +65,19 @@ export class Suspicions implements SuspicionTimers {
 
   /**
    * Suspects a living member of the ring whose probe has failed. The suspicion takes over the probe's majority poll, or
-   * starts a new one.
+   * starts a new one. `waitedMs` is the part of the member's allowance that the probe has used.
    */
-  accuse(nowMs: number, { slot, incarnation }: Ping, isCorroborated: boolean, poll: MajorityPoll | undefined): void {
+  accuse(
+    nowMs: number,
+    { slot, incarnation }: Ping,
+    isCorroborated: boolean,
+    poll: MajorityPoll | undefined,
+    waitedMs = 0,
+  ): void {
     if (!isCorroborated) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
-    this.#nextPoll = poll ?? this.#startPoll(nowMs, slot);
+    this.#next = { poll: poll ?? this.#startPoll(nowMs, slot), waitedMs };
     this.#membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isCorroborated }));
-    assert(this.#nextPoll === undefined, 'accusing a living member at its incarnation starts a suspicion');
+    assert(this.#next === undefined, 'accusing a living member at its incarnation starts a suspicion');
   }
 
   onRefutation(nowMs: number, wasDead: boolean): void {
@@ -89,7 +95,9 @@ export class Suspicions implements SuspicionTimers {
 
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
-    const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
+    const extraMs =
+      Math.max(0, allowanceMs(this.#context, slot) - (this.#next?.waitedMs ?? 0)) +
+      (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
     // If the member is probably spoofed (see UnverifiedMembers), use a fixed duration that does not depend on
     // confirmations. Spoofing creates so many suspects that nobody would confirm this suspicion, and it would last for
@@ -99,8 +107,8 @@ export class Suspicions implements SuspicionTimers {
       : policyOf(this.#context, slot).suspicionMs(config, accuser === config.name, isCorroborated, extraMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
     suspicion.isOwn = isOwn;
-    const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#nextPoll };
-    this.#nextPoll = undefined;
+    const running: RunningSuspicion = { slot, suspicion, stage: 'unverified', poll: this.#next?.poll };
+    this.#next = undefined;
     if (isOwn) take(running, 'silence');
     this.#investigations.add('suspicion', running);
     this.#scheduleEnd(running);
@@ -247,7 +255,7 @@ export class Suspicions implements SuspicionTimers {
     this.#direct.sendSuspect(running.slot, members.incarnation(running.slot), self.name);
     // Poll at every second reminder, because each attempt of the poll takes two reminder intervals.
     if (running.suspicion.reminders++ % 2 === 0) running.poll?.send();
-    this.#stepIn(nowMs, reminderMs(config), running);
+    this.#stepIn(nowMs, reminderMs(config, running.suspicion.reminders), running);
   }
 
   #stepIn(nowMs: number, delayMs: number, running: RunningSuspicion): void {

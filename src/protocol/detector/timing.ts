@@ -46,6 +46,9 @@ export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directM
 export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
 
+/** The interval between the pings to a member that has announced pauses. It doubles with the time waited. */
+export const pausedPingMs = (config: Config, waitedMs: number): number => config.ringIntervalMs + waitedMs;
+
 /** The timeout of a ping over a stream, which takes two round trips. */
 export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
 
@@ -63,9 +66,13 @@ export const corroboratedMs = (config: Config): number => config.fastSuspicionMs
 
 /**
  * The interval between reminders to a suspect. With five reminders a suspect usually learns of its suspicion even when
- * four of five packets are lost.
+ * four of five packets are lost. When the suspicion lasts longer, the interval doubles up to the probe timeout.
  */
-export const reminderMs = (config: Config): number => Math.ceil(corroboratedMs(config) / 5);
+export const reminderMs = (config: Config, sent: number): number =>
+  Math.min(Math.ceil(corroboratedMs(config) / 5) * 2 ** Math.max(0, sent - 5), config.probeTimeoutMs);
+
+/** For this long after a member has refuted an accusation, a poll about it searches for a path to it. */
+export const REFUTED_MS = 600_000;
 
 /**
  * How long a majority poll stays open after it is won. A prober votes by sending a nack, and does so early. The accused

@@ -66,8 +66,8 @@ export const ROUND_ROBIN_PROBE = new StateMachine('round-robin probe', [
 /** The probe of a successor whose heartbeat is missing (protocol §24.2). */
 export const RING_PROBE = new StateMachine('ring probe', [
   ['direct', 'timeout', 'indirect'],
-  // Our timer fired late, so the ack is probably just delayed too. Wait longer, because indirect probes would spend a
-  // dozen packets on a member that is probably alive.
+  // Our timer fired late, or the member has announced pauses, so the ack is probably just delayed. Wait longer, because
+  // indirect probes would spend a dozen packets on a member that is probably alive.
   ['direct', 'overload', 'deferred'],
   ['deferred', 'timeout', 'indirect'],
   // The indirect probers got no ack either. Keep pinging before we suspect the member: if it is only busy, it will

@@ -182,7 +182,9 @@ export class Responder {
   indirectPing(nowMs: number, record: RecordView, from: Address): void {
     const { config, members, self, stats, timers } = this.#context;
     stats.relaysAsked++;
-    if (!this.#gate.mayAsk()) {
+    // When our timers are overdue, the request has waited in the socket too, and its sender has given up.
+    const isExpired = self.isFast && nowMs - (timers.nextMs() ?? nowMs) > config.probeTimeoutMs;
+    if (isExpired || !this.#gate.mayAsk()) {
       stats.relaysRefused++;
       return;
     }

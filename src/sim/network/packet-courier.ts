@@ -8,6 +8,7 @@ import { PacketPool } from './packet-pool.ts';
 /** A node or a leaf. */
 export type Station = Pick<SimNode, 'name' | 'address' | 'traffic' | 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'> & {
   readonly cpu?: Processor | undefined;
+  readonly socket?: SimNode['socket'];
   readonly driver: Pick<SimNode['driver'], 'addPacket' | 'handlePackets'>;
 };
 
@@ -60,6 +61,8 @@ export class PacketCourier {
   }
 
   #arrive(inMs: number, from: Station, to: Station, bytes: Uint8Array): void {
+    if (to.socket && to.socket.unread >= to.socket.packetsMax) return;
+    if (to.socket) to.socket.unread++;
     const arrival =
       this.#idle.pop() ??
       new Arrival(
@@ -88,6 +91,7 @@ export class PacketCourier {
   }
 
   #free(arrival: Arrival): void {
+    if (arrival.node.socket) arrival.node.socket.unread--;
     pool.release(arrival.bytes);
     this.#idle.push(arrival);
   }

@@ -53,6 +53,8 @@ export class SimNode {
   stepMs = 0;
   /** @internal Set while it shares a CPU with the other nodes. */
   cpu: Processor | undefined;
+  /** @internal A receive buffer that drops the packets beyond `packetsMax`. Set it before the first packet. */
+  socket: { readonly packetsMax: number; unread: number } | undefined;
   /** @internal When the engine has to be called, on the node's clock. */
   dueMs = -1;
   /** @internal Used by Agreement: the node knows the right number of alive members. */

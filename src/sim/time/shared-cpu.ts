@@ -26,7 +26,6 @@ export interface CpuBudget {
  * but no packet is lost.
  */
 export class SharedCpu implements CpuBudget, Processor {
-  cores: number;
   usedMs = 0;
   readonly #timeline: Timeline;
   /** The run queue. */
@@ -34,10 +33,24 @@ export class SharedCpu implements CpuBudget, Processor {
   readonly #self: Process = { isUp: true, life: 0, pausedUntilMs: 0, stepMs: 0 };
   #running: Process | undefined;
   #isBusy = false;
+  #cores: number;
+  /** The work of the last process, while its CPU time elapses. */
+  #elapsing: { readonly untilMs: number } | undefined;
 
   constructor(timeline: Timeline, cores: number) {
     this.#timeline = timeline;
-    this.cores = cores;
+    this.#cores = cores;
+  }
+
+  get cores(): number {
+    return this.#cores;
+  }
+
+  /** Work that has begun continues at the new speed. */
+  set cores(cores: number) {
+    const leftMs = this.#elapsing && (this.#elapsing.untilMs - this.#timeline.nowMs) * this.#cores;
+    this.#cores = cores;
+    if (leftMs !== undefined) this.#elapse(leftMs);
   }
 
   charge(us: number): void {
@@ -64,7 +77,18 @@ export class SharedCpu implements CpuBudget, Processor {
     for (const step of steps) this.#timeline.in(0, step);
     this.#timeline.at(AFTERWARDS_MS, this.#self, () => {
       this.#running = undefined;
-      this.#timeline.at((this.usedMs - beforeMs) / this.cores, this.#self, () => this.#runNext());
+      this.#elapse(this.usedMs - beforeMs);
+    });
+  }
+
+  #elapse(workMs: number): void {
+    const ms = workMs / this.#cores;
+    const elapsing = { untilMs: this.#timeline.nowMs + ms };
+    this.#elapsing = elapsing;
+    this.#timeline.at(ms, this.#self, () => {
+      if (this.#elapsing !== elapsing) return;
+      this.#elapsing = undefined;
+      this.#runNext();
     });
   }
 }

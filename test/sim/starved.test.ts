@@ -1,0 +1,8 @@
+// @module-tag slow
+import { expect, it } from 'vitest';
+import { runStarvedTrial } from '../../src/sim/trial/starved-trial.ts';
+
+it('a third of the members recover on a host with six times their idle CPU', async () => {
+  const setting = { members: 24, starved: 8, zones: 1, joiners: 1 };
+  expect((await runStarvedTrial(1, { setting })).problem).toBeUndefined();
+});
