@@ -127,7 +127,7 @@ export const BUGS = [
     name: 'deleted-tag',
     what: 'the end of one tag of an element is reported as its removal',
     file: 'src/state/changes.ts',
-    from: 'this.#store.versions(SPACE.set, name, element).size === 0;',
+    from: 'this.#store.versions(KEY_SPACE.set, name, element).size === 0;',
     to: 'true;',
     trial: 'soak',
   },

@@ -9,7 +9,7 @@ import type { StateEntry } from '../../src/state/reconcile/port.ts';
 import { CHECKSUM_FIRST } from '../../src/state/reconcile/strategies.ts';
 import { Exchanges } from '../../src/state/replication/exchanges.ts';
 import { MapStore } from '../../src/state/store/map-store.ts';
-import { decodeValue, encodeValue, recordKey, SPACE, writerOf } from '../../src/state/store/record.ts';
+import { decodeValue, encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/state/store/record.ts';
 import { KIND } from '../../src/state/store/record-table.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { mixBits } from '../../src/util/hash.ts';
@@ -109,7 +109,7 @@ export class MapPair implements VersusSubject {
     const base = { timeMs: this.#writtenMs[key] as number, counter: 0 };
     this.#writtenMs[key] = this.#nowMs;
     return {
-      key: recordKey(SPACE.shared, new Uint8Array(0), bytesOf(`service/${String(key).padStart(7, '0')}`)),
+      key: recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf(`service/${String(key).padStart(7, '0')}`)),
       writer: writerOf(`node-${String(writer).padStart(4, '0')}`, 1, false),
       sequence,
       timeMs: this.#nowMs,

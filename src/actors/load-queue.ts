@@ -1,4 +1,5 @@
 import type { ShardClock } from '../index.ts';
+import { assert } from '../util/assert.ts';
 
 /**
  * Maximum number of concurrent loads from the store, so that a burst of calls for uncached keys cannot delay commits
@@ -63,5 +64,6 @@ export class LoadQueue {
     const [next] = this.#calls.size > 0 ? this.#calls : this.#alarms;
     if (next) next.end(true);
     else this.#running--;
+    assert(this.#running >= 0, 'a load ends once');
   }
 }

@@ -1,4 +1,5 @@
 import type { ShardClock } from '../index.ts';
+import { assert } from '../util/assert.ts';
 import { ACTOR_SHARD_BYTES_MAX, HEADER, pack, sizeOf, unpack, variableBytes } from './packed-shard.ts';
 import { StateCache } from './state-cache.ts';
 import type { Session, States } from './states.ts';
@@ -17,6 +18,7 @@ export class MemoryStates implements States, Session {
     this.#cache = new StateCache(clock, idleMs, (key, { state }) => {
       if (state?.alarm || isBusy(key)) return false;
       this.#bytes -= sizeOf(key, state);
+      assert(this.#bytes >= 0, 'a state is released once');
       return true;
     });
     if (!packed) return;

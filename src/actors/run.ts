@@ -1,4 +1,5 @@
 import type { ShardClock } from '../index.ts';
+import { assert } from '../util/assert.ts';
 import { HearsayError } from '../util/errors.ts';
 import type { Session } from './states.ts';
 import type { StoredAlarm } from './store.ts';
@@ -57,6 +58,7 @@ export class Run {
 
   release(): void {
     this.#holds--;
+    assert(this.#holds >= 0, 'a hold is released once');
   }
 
   abort(reason: Error): void {

@@ -4,7 +4,7 @@ import { backoffMs } from '../util/backoff.ts';
 import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
 import { LatencyRecorder } from '../util/latency.ts';
-import { RecentCount } from '../util/recent-count.ts';
+import { RateCounter } from '../util/rate-counter.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
 import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
@@ -56,8 +56,8 @@ interface Call {
 /** Sends calls to the host that owns their key. It retries a call only if the call certainly did not run. */
 export class Caller {
   readonly latency = new LatencyRecorder();
-  readonly recentCalls = new RecentCount(RECENT_MS);
-  readonly recentErrors = new RecentCount(RECENT_MS);
+  readonly recentCalls = new RateCounter(RECENT_MS);
+  readonly recentErrors = new RateCounter(RECENT_MS);
   readonly failedByCode: Partial<Record<ErrorCode, number>> = {};
   readonly #context: Context;
   /** The host that answered last, by shard. */

@@ -3,7 +3,7 @@ import { backoffMs } from '../util/backoff.ts';
 import type { Context } from './context.ts';
 import { type Copies, Copy, RETRY_MS } from './copies.ts';
 import type { Discovery } from './discovery.ts';
-import type { Host, View } from './hosts.ts';
+import type { Host, HostsView } from './hosts.ts';
 import type { Lease } from './lease.ts';
 import { compareEpochs } from './lineage.ts';
 import { type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
@@ -65,7 +65,7 @@ export class Claims {
   /**
    * When to retry the claim, and the current backoff. Both are ignored once the hosts have changed and `view` is stale.
    */
-  #retry: { readonly view: View; readonly atMs: number; readonly tries: number } | undefined;
+  #retry: { readonly view: HostsView; readonly atMs: number; readonly tries: number } | undefined;
 
   constructor(context: Context, copies: Copies, port: ClaimPort) {
     this.#context = context;
@@ -170,7 +170,7 @@ export class Claims {
    * Claims the shards in #claiming: surveys all hosts twice, then creates or revives the shards that no other host has.
    * Resolves with false when the claim should be retried soon.
    */
-  async #claim(view: View): Promise<boolean> {
+  async #claim(view: HostsView): Promise<boolean> {
     const context = this.#context;
     const copies = this.#copies;
     const versions = new Map([...this.#claiming].map((id) => [id, copies.version(id)]));
@@ -205,7 +205,7 @@ export class Claims {
    * Asks all other hosts which of the shards in #claiming they have. Resolves with their replies, or with undefined if
    * a host has not replied or the hosts disagree on the host list.
    */
-  async #survey(view: View, generation: number): Promise<Round | undefined> {
+  async #survey(view: HostsView, generation: number): Promise<Round | undefined> {
     const context = this.#context;
     const { hosts, port } = context;
     const survey: Survey = { what: 'survey', digest: view.digest, ids: [...this.#claiming], generation };

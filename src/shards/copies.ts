@@ -5,7 +5,7 @@ import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
 import { guardSignal } from './guard-signal.ts';
-import type { Host, View } from './hosts.ts';
+import type { Host, HostsView } from './hosts.ts';
 import { type Epoch, extend, type Lineage } from './lineage.ts';
 import { Losses } from './losses.ts';
 import { encodeResult, type ParsedCall, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
@@ -42,7 +42,7 @@ export interface CopyPort {
 }
 
 /** Running calls that a closing shard waits for together. */
-class Batch {
+class CopyBatch {
   running = 0;
   onIdle: (() => void) | undefined;
   /** The wait for these calls has timed out. `lose` runs anyway, so the state may lack their effects. */
@@ -54,7 +54,7 @@ interface Activation {
   readonly abort: AbortController;
   value: unknown;
   /** The batch that new calls join. */
-  batch: Batch;
+  batch: CopyBatch;
   hasAnswered: boolean;
   /**
    * Set while a handoff waits for running calls: the time at which that wait began. Nested calls carry it as their
@@ -83,7 +83,7 @@ export class Copy {
    * Set if this host has created the copy with no state, because it found no existing copy. `view` has the hosts that
    * it asked, and `at` is the time, ms since 1970.
    */
-  creation: { readonly view: View; readonly at: number } | undefined;
+  creation: { readonly view: HostsView; readonly at: number } | undefined;
   /** True while a task has exclusive access to the copy. */
   isBusy = false;
   /** True when `lose` has failed. The copy still exists, but its state is lost. */
@@ -284,7 +284,7 @@ export class Copies {
     const activation: Activation = {
       abort,
       value: undefined,
-      batch: new Batch(),
+      batch: new CopyBatch(),
       hasAnswered: false,
       priority: undefined,
     };
@@ -342,7 +342,7 @@ export class Copies {
     const untracked = activation.batch;
     if (untracked.running > 0) {
       activation.priority = this.#context.clock.wallMs();
-      activation.batch = new Batch();
+      activation.batch = new CopyBatch();
       await this.#idle(copy, untracked);
     }
     copy.phase = 'closing';
@@ -448,7 +448,7 @@ export class Copies {
     this.losses.report();
   }
 
-  async #idle(copy: Copy, batch: Batch): Promise<void> {
+  async #idle(copy: Copy, batch: CopyBatch): Promise<void> {
     if (batch.running === 0 || batch.isCutOff) return;
     this.#callbacks[ACTOR_HOOKS]?.release(copy.activation?.value);
     const idle = new Promise<void>((resolve) => {

@@ -1,4 +1,4 @@
-import type { View } from './hosts.ts';
+import type { HostsView } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
 
 /** Maximum number of members with which the map of hosts is compared at the same time. */
@@ -24,7 +24,7 @@ export class Discovery {
    * skips members that cannot have opened the map. It also skips the hosts in `view`, because claiming a shard queries
    * them anyway.
    */
-  unheard(view: View): readonly string[] {
+  unheard(view: HostsView): readonly string[] {
     const port = this.#port;
     const missing = port.map
       .peers()

@@ -1,4 +1,4 @@
-import { type Host, type HostRecord, recordOf, STAGE, View } from './hosts.ts';
+import { type Host, type HostRecord, HostsView, recordOf, STAGE } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
 import type { HostLosses } from './types.ts';
 
@@ -24,7 +24,7 @@ export class HostList {
   readonly #records = new Map<string, HostRecord>();
   readonly #departures = new Map<string, Departure>();
   readonly #losses = new Map<string, HostLosses>();
-  #view = new View([]);
+  #view = new HostsView([]);
   #changedMs: number;
   #isStale = false;
 
@@ -41,7 +41,7 @@ export class HostList {
   }
 
   /** The current view. It is the same object until the hosts change. */
-  get view(): View {
+  get view(): HostsView {
     if (this.#isStale) this.#refresh();
     return this.#view;
   }
@@ -130,7 +130,7 @@ export class HostList {
         this.#departures.delete(name);
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
-    const view = new View(living);
+    const view = new HostsView(living);
     // Equal digests are not enough: the digest omits these three fields, because earlier releases do not know them.
     const differs = (host: Host, i: number): boolean =>
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);

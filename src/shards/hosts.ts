@@ -88,7 +88,7 @@ export function shardOfKey(key: string, count: number): number {
 }
 
 /** The living hosts at one moment. It also gives each shard's target: the host that should own the shard. */
-export class View {
+export class HostsView {
   /** The oldest first. */
   readonly all: readonly Host[];
   /** The hosts whose `count` and storage match those of the oldest host. The others take no part. */

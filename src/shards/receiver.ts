@@ -1,7 +1,7 @@
 import { backoffMs } from '../util/backoff.ts';
 import type { Context } from './context.ts';
 import type { Copy } from './copies.ts';
-import type { Host, View } from './hosts.ts';
+import type { Host, HostsView } from './hosts.ts';
 
 /** A shard is closed for a handoff only if its receiver has replied within this time, ms. */
 const FRESH_MS = 250;
@@ -49,7 +49,7 @@ export class Receiver {
     this.#onUpdate = onUpdate;
   }
 
-  isIn(view: View): boolean {
+  isIn(view: HostsView): boolean {
     return view.host(this.host.name)?.life === this.host.life;
   }
 

@@ -6,7 +6,7 @@ import { type Callbacks, Copies, type Copy } from './copies.ts';
 import type { Discovery } from './discovery.ts';
 import { Drain } from './drain.ts';
 import { Handoffs } from './handoff.ts';
-import { type HostRecord, queuedAt, SINGLETON, STAGE, shardOfKey, VERSION, type View } from './hosts.ts';
+import { type HostRecord, type HostsView, queuedAt, SINGLETON, STAGE, shardOfKey, VERSION } from './hosts.ts';
 import { Lease } from './lease.ts';
 import {
   type Control,
@@ -70,7 +70,7 @@ export class ShardHost {
    * The inputs from which all shards were last reconciled. When one of them changes, or when this is undefined, the
    * next pass checks all shards again instead of only the changed ones.
    */
-  #basis: { readonly view: View; readonly isFailing: boolean; readonly discard: string | undefined } | undefined;
+  #basis: { readonly view: HostsView; readonly isFailing: boolean; readonly discard: string | undefined } | undefined;
   #toOpen: Copy[] = [];
   #openings = 0;
   #isPlanned = false;

@@ -1,5 +1,5 @@
 import type { Context } from './context.ts';
-import { type Host, SINGLETON, STAGE, type View } from './hosts.ts';
+import { type Host, type HostsView, SINGLETON, STAGE } from './hosts.ts';
 import type { StatusReply } from './messages.ts';
 import { STORAGE } from './storage.ts';
 import type { ShardHostStatus, ShardsStatus } from './types.ts';
@@ -43,7 +43,7 @@ export async function surveyStatus(context: Context, isRepeated = false): Promis
 }
 
 function hostStatus(
-  view: View,
+  view: HostsView,
   host: Host,
   reply: StatusReply | undefined,
   failing: ReadonlySet<string>,

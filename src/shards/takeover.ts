@@ -1,5 +1,5 @@
 import type { Departure, HostList } from './host-list.ts';
-import { View } from './hosts.ts';
+import { HostsView } from './hosts.ts';
 
 export const TAKEOVER_MS_DEFAULT = 1000;
 
@@ -9,7 +9,7 @@ export class Takeover {
   readonly untilMs: number;
   readonly #hosts: HostList;
   readonly #awaited: readonly Departure[];
-  #views: readonly View[] | undefined;
+  #views: readonly HostsView[] | undefined;
 
   /** With `isNew`, this host also waits for hosts that went silent before it joined. */
   constructor(hosts: HostList, takeoverMs: number, nowMs: number, isNew: boolean) {
@@ -28,7 +28,7 @@ export class Takeover {
    * left. Such a shard can be claimed at once.
    */
   awaits(id: number): boolean {
-    this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));
+    this.#views ??= this.#awaited.map(({ before = [] }) => new HostsView([...before]));
     return this.#views.some((view) => {
       const target = view.target(id);
       return !target || !this.#hosts.hasEnded(target.name, target.life);

@@ -14,7 +14,7 @@ const FRAMING_BYTES = 8;
  * Collects messages for one destination into batches. The first message after an idle period is sent in the same turn
  * of the event loop.
  */
-export class Batcher {
+export class EntryBatcher {
   readonly #pauseMs: number;
   readonly #send: (entries: readonly Entry[]) => void;
   readonly #onIdle: () => void;

@@ -1,7 +1,7 @@
 import { MessageType } from 'socket.io-adapter';
 import type { Cluster, Logger, Member, TopicMessage } from '../index.ts';
 import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
-import { BATCH_MS, Batcher } from './batcher.ts';
+import { BATCH_MS, EntryBatcher } from './batcher.ts';
 import { Servers } from './servers.ts';
 
 /** Each kind of problem is reported at most once in this time, with a count, ms. */
@@ -30,10 +30,10 @@ export class Bus {
   readonly #logger: Pick<Logger, 'warn'> | undefined;
   /** By namespace. */
   readonly #endpoints = new Map<string, Endpoint>();
-  readonly #toAll: Batcher;
+  readonly #toAll: EntryBatcher;
   readonly #batchMs: number;
   /** Batches of outgoing responses, by the member that will receive them. */
-  readonly #toOne = new Map<string, Batcher>();
+  readonly #toOne = new Map<string, EntryBatcher>();
   /** The sender and sequence number of each member's last broadcast. */
   readonly #last = new Map<string, Pick<Batch, 'sender' | 'sequence'>>();
   readonly #problems = new Map<string, { count: number; announcedMs: number }>();
@@ -46,7 +46,7 @@ export class Bus {
     this.#topic = topic;
     this.#logger = logger;
     this.#batchMs = via === 'publish' ? 0 : BATCH_MS;
-    this.#toAll = new Batcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
+    this.#toAll = new EntryBatcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
     this.servers = new Servers(cluster, topic);
     const announce = (): void => {
@@ -117,13 +117,13 @@ export class Bus {
     sent.catch((error: Error) => this.warn('a batch of events was not sent', error.message));
   }
 
-  #batcherOf(member: string): Batcher {
+  #batcherOf(member: string): EntryBatcher {
     const send = (entries: readonly Entry[]): void => {
       this.#cluster
         .send(member, encodeBatch(this.servers.ownId, 0, entries), { topic: this.#topic, reliable: true })
         .catch((error: Error) => this.warn('a batch of responses was not sent', error.message));
     };
-    const batcher = this.#toOne.get(member) ?? new Batcher(this.#batchMs, send, () => this.#toOne.delete(member));
+    const batcher = this.#toOne.get(member) ?? new EntryBatcher(this.#batchMs, send, () => this.#toOne.delete(member));
     this.#toOne.set(member, batcher);
     return batcher;
   }

@@ -2,7 +2,7 @@ import { textOf } from '../util/bytes.ts';
 import { Fifo } from '../util/fifo.ts';
 import { MapSet, registerChangeOf } from './crdts.ts';
 import type { MapStore } from './store/map-store.ts';
-import { SPACE } from './store/record.ts';
+import { KEY_SPACE } from './store/record.ts';
 import type { StoreChange } from './store/store-types.ts';
 
 /** A change in a map. */
@@ -43,10 +43,10 @@ export class MapChanges {
   /** Call this when the store has just changed a record. */
   note(change: StoreChange): void {
     const { key, type, payload: value, previous, node, isLocal } = change;
-    if (key.space === SPACE.set) this.#noteElement(change);
-    else if (key.space === SPACE.register) this.#noteRegister(change);
+    if (key.space === KEY_SPACE.set) this.#noteElement(change);
+    else if (key.space === KEY_SPACE.register) this.#noteRegister(change);
     else {
-      const space = key.space === SPACE.shared ? 'shared' : key.space === SPACE.own ? 'own' : 'counter';
+      const space = key.space === KEY_SPACE.shared ? 'shared' : key.space === KEY_SPACE.own ? 'own' : 'counter';
       const owner = space === 'own' ? key.groupText : undefined;
       const name = space === 'counter' ? key.groupText : textOf(key.rest);
       this.#add({ type, space, key: name, owner, value, previous, node, isLocal });
@@ -79,7 +79,7 @@ export class MapChanges {
    */
   #noteElement({ key, type, node, isLocal }: StoreChange): void {
     const [name, element] = [key.group.slice(), MapSet.elementIn(key.rest.slice()) as Uint8Array];
-    const isAbsent = (): boolean => this.#store.versions(SPACE.set, name, element).size === 0;
+    const isAbsent = (): boolean => this.#store.versions(KEY_SPACE.set, name, element).size === 0;
     const change = { type, space: 'set', key: key.groupText, owner: undefined, node, isLocal } as const;
     if (type === 'set') this.#add({ ...change, value: element, previous: undefined });
     // Check again before reporting the removal: a later record in the same message may add a new tag for this element.

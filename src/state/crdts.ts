@@ -4,7 +4,16 @@ import { MessageReader, MessageWriter } from './reconcile/codec.ts';
 import { readSums, writeSums } from './store/counter-folds.ts';
 import { checkLength } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
-import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, SPACE, tagOf } from './store/record.ts';
+import {
+  dotOf,
+  elementKey,
+  KEY_SPACE,
+  parseElement,
+  parseKey,
+  type RecordKey,
+  recordKey,
+  tagOf,
+} from './store/record.ts';
 
 /**
  * Delta-state CRDTs (Shapiro et al. 2011; Almeida, Shoker, Baquero 2018), stored as last-writer-wins records.
@@ -44,7 +53,7 @@ export class Counter extends Part {
   /** The sum of all additions that have reached this node. */
   get value(): number {
     let value = 0;
-    for (const slot of this.store.group(SPACE.counter, this.name)) {
+    for (const slot of this.store.group(KEY_SPACE.counter, this.name)) {
       const { up, down } = readSums(this.store.valueAt(slot)?.payload ?? NO_BYTES);
       value += up - down;
     }
@@ -74,8 +83,8 @@ export class MapSet extends Part {
     this.assertOpen();
     const bytes = asBytes(element);
     checkLength('element', bytes.length, this.store.limits.keyBytes);
-    const { writer, sequence } = this.store.nextWrite(SPACE.set);
-    const key = recordKey(SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
+    const { writer, sequence } = this.store.nextWrite(KEY_SPACE.set);
+    const key = recordKey(KEY_SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
     // The new record replaces the element's earlier records (tags) that we have seen, since one keeps it in the set.
     this.store.write(key, NO_BYTES, 0, keysAt(this.store, this.#slotsOf(bytes)));
   }
@@ -96,7 +105,7 @@ export class MapSet extends Part {
   /** All elements, as copies. */
   values(): Uint8Array[] {
     const found = new Map<string, Uint8Array>();
-    for (const slot of this.store.group(SPACE.set, this.name)) {
+    for (const slot of this.store.group(KEY_SPACE.set, this.name)) {
       const element = this.#elementAt(slot);
       if (element) found.set(latin1(element), element.slice());
     }
@@ -124,7 +133,7 @@ export class MapSet extends Part {
   }
 
   #slotsOf(element: Uint8Array): number[] {
-    return [...this.store.versions(SPACE.set, this.name, element)];
+    return [...this.store.versions(KEY_SPACE.set, this.name, element)];
   }
 }
 
@@ -141,12 +150,12 @@ export class MultiRegister extends Part {
     this.assertOpen();
     const bytes = asBytes(value);
     const siblings = siblingsOf(this.store, this.name);
-    const { writer, sequence } = this.store.nextWrite(SPACE.register);
+    const { writer, sequence } = this.store.nextWrite(KEY_SPACE.register);
     const vector = vectorAfter(siblings);
     // The vector and the value together must fit into `valueBytes`, so shorten the vector if necessary.
     while (vector.length > 0 && encodeSibling(vector, NO_BYTES).length + bytes.length > this.store.limits.valueBytes)
       vector.pop();
-    const key = recordKey(SPACE.register, this.name, tagOf(writer, sequence));
+    const key = recordKey(KEY_SPACE.register, this.name, tagOf(writer, sequence));
     this.store.write(key, encodeSibling(vector, bytes), 0, this.#keysOf(siblings));
   }
 
@@ -195,7 +204,7 @@ function keysAt(store: MapStore, slots: readonly number[]): Uint8Array[] {
 /** Returns all stored values of a register, in the same order on all nodes. Their bytes are views, not copies. */
 function siblingsOf(store: MapStore, name: Uint8Array): Sibling[] {
   const found: Sibling[] = [];
-  for (const slot of store.versions(SPACE.register, name)) {
+  for (const slot of store.versions(KEY_SPACE.register, name)) {
     const payload = store.valueAt(slot)?.payload;
     const sibling = payload && decodeSibling(payload);
     if (sibling) found.push({ ...sibling, slot, dot: dotOf((parseKey(store.read(slot).key) as RecordKey).rest) });

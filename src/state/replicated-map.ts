@@ -10,7 +10,7 @@ import type { Replica } from './replication/replica.ts';
 import type { ReplicaStats } from './replication/replica-stats.ts';
 import { checkLength, type MapLimits } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
-import { groupKey, nodeOf, parseKey, recordKey, SPACE, type Space } from './store/record.ts';
+import { groupKey, KEY_SPACE, nodeOf, parseKey, recordKey, type Space } from './store/record.ts';
 import { type RestoredSnapshot, restoreSnapshot, snapshotChunks } from './store/snapshot.ts';
 import type { StoreConflict, StoreStats } from './store/store-types.ts';
 
@@ -142,7 +142,7 @@ export class ReplicatedMap {
 
   /** A copy of the value; undefined when there is none. */
   get(key: string): Uint8Array | undefined {
-    return this.#get(SPACE.shared, NO_GROUP, key);
+    return this.#get(KEY_SPACE.shared, NO_GROUP, key);
   }
 
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is not JSON. */
@@ -151,12 +151,12 @@ export class ReplicatedMap {
   }
 
   has(key: string): boolean {
-    return this.#store.get(recordKey(SPACE.shared, NO_GROUP, bytesOf(key))) !== undefined;
+    return this.#store.get(recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key))) !== undefined;
   }
 
   /** Writes a value: bytes, or text as UTF-8. Throws ERR_MAP_LIMIT and ERR_MAP_CLOSED. */
   set(key: string, value: Uint8Array | string, options: SetOptions = {}): void {
-    this.#set(SPACE.shared, NO_GROUP, key, value, options);
+    this.#set(KEY_SPACE.shared, NO_GROUP, key, value, options);
   }
 
   setJson(key: string, value: unknown, options: SetOptions = {}): void {
@@ -165,7 +165,7 @@ export class ReplicatedMap {
 
   /** Deletes a key, even if its value has not arrived here yet. Returns false when this replica had no value. */
   delete(key: string): boolean {
-    return this.#delete(SPACE.shared, NO_GROUP, key);
+    return this.#delete(KEY_SPACE.shared, NO_GROUP, key);
   }
 
   /**
@@ -181,7 +181,7 @@ export class ReplicatedMap {
     const store = this.#store;
     for (const slot of store.all()) {
       const key = store.table.read(slot).key;
-      if (key[0] !== SPACE.shared) continue;
+      if (key[0] !== KEY_SPACE.shared) continue;
       const text = textOf(key.subarray(1));
       const value = text.startsWith(prefix) ? store.valueAt(slot) : undefined;
       if (value) yield [text, value.payload.slice()];
@@ -197,9 +197,9 @@ export class ReplicatedMap {
     for (const slot of store.all()) {
       const { key, writer, timeMs } = store.table.read(slot);
       const { space, group, rest } = parseKey(key) ?? {};
-      const value = space === SPACE.shared || space === SPACE.own ? store.valueAt(slot) : undefined;
+      const value = space === KEY_SPACE.shared || space === KEY_SPACE.own ? store.valueAt(slot) : undefined;
       if (!value || !group || !rest) continue;
-      const name = space === SPACE.own ? `${textOf(group)}/${textOf(rest)}` : textOf(rest);
+      const name = space === KEY_SPACE.own ? `${textOf(group)}/${textOf(rest)}` : textOf(rest);
       yield { key: name, value: value.payload, by: nodeOf(writer), at: timeMs };
     }
   }
@@ -225,12 +225,12 @@ export class ReplicatedMap {
    * `ownerTtlMs` after the node is gone.
    */
   readonly own = {
-    get: (key: string): Uint8Array | undefined => this.#get(SPACE.own, this.#nodeBytes, key),
+    get: (key: string): Uint8Array | undefined => this.#get(KEY_SPACE.own, this.#nodeBytes, key),
     getJson: (key: string): unknown => parsed(this.own.get(key), this.name, key),
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
-      this.#set(SPACE.own, this.#nodeBytes, key, value, options),
+      this.#set(KEY_SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
-    delete: (key: string): boolean => this.#delete(SPACE.own, this.#nodeBytes, key),
+    delete: (key: string): boolean => this.#delete(KEY_SPACE.own, this.#nodeBytes, key),
     entries: (): IterableIterator<[key: string, value: Uint8Array]> => this.of(this.#store.node).entries(),
   } as const;
 
@@ -240,10 +240,10 @@ export class ReplicatedMap {
     const store = this.#store;
     return {
       owner,
-      get: (key) => this.#get(SPACE.own, group, key),
-      getJson: (key) => parsed(this.#get(SPACE.own, group, key), this.name, key),
+      get: (key) => this.#get(KEY_SPACE.own, group, key),
+      getJson: (key) => parsed(this.#get(KEY_SPACE.own, group, key), this.name, key),
       *entries() {
-        for (const slot of [...store.group(SPACE.own, group)]) {
+        for (const slot of [...store.group(KEY_SPACE.own, group)]) {
           const value = store.table.has(slot) ? store.valueAt(slot) : undefined;
           const key = value && parseKey(store.table.read(slot).key);
           if (value && key) yield [textOf(key.rest), value.payload.slice()];
@@ -360,14 +360,14 @@ export class ReplicatedMap {
   get usage(): MapUsage {
     const { capacity } = this.#store;
     const { tombstones, bytes, refused } = this.stats;
-    const used = capacity.usedBy(groupKey(SPACE.own, this.#nodeBytes));
+    const used = capacity.usedBy(groupKey(KEY_SPACE.own, this.#nodeBytes));
     return { name: this.name, values: capacity.values, tombstones, bytes, refused, used };
   }
 
   /** The pieces of a snapshot, about ten thousand bytes each. The map may be changed between them. */
   snapshot(options: SnapshotOptions = {}): IterableIterator<Uint8Array> {
     const { keys } = readOptions('map.snapshot()', options, { keys: AS_IS });
-    const chosen = keys && Array.from(keys, (key) => recordKey(SPACE.shared, NO_GROUP, bytesOf(key)));
+    const chosen = keys && Array.from(keys, (key) => recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key)));
     return snapshotChunks(this.#store, this.name, chosen);
   }
 
@@ -480,7 +480,8 @@ export class ReplicatedMap {
     const hasValue = this.#store.get(whole) !== undefined;
     // Write a tombstone even if we have no value, as long as another node's write of this key may still be on its way
     // (`mayArrive`). Other nodes can write only shared keys of a valid length.
-    const mayArrive = space === SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
+    const mayArrive =
+      space === KEY_SPACE.shared && keyBytes.length > 0 && keyBytes.length <= this.#store.limits.keyBytes;
     if (hasValue || mayArrive) this.#store.remove([whole]);
     return hasValue;
   }

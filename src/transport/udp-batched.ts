@@ -26,7 +26,7 @@ const SEND_BYTES_MIN = 16 * 1024;
  * Memory for one batch of received datagrams: 4 MiB of address space, of which only touched pages use memory. Each
  * datagram has a slot that fits the largest possible one, but most datagrams touch only one page of it.
  */
-class Ring {
+class PacketRing {
   readonly bytes = new Uint8Array(DESCRIPTORS_BYTES + BATCH_PACKETS * SLOT_BYTES);
   readonly view = new DataView(this.bytes.buffer);
 }
@@ -35,7 +35,7 @@ class Ring {
  * The receive ring that all sockets of this thread use, one at a time. A socket that has to pause in the middle of a
  * batch keeps the ring for itself, and the next socket allocates a new one.
  */
-let threadRing: Ring | undefined;
+let threadRing: PacketRing | undefined;
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
@@ -58,7 +58,7 @@ export class BatchedSocket implements PacketSocket {
   #hasEnvelope = false;
   #stopFollowingKeys: (() => void) | undefined;
   #isAlarmPlanned = false;
-  #ring: Ring | undefined;
+  #ring: PacketRing | undefined;
   /** Number of datagrams in the ring, and how many of them were delivered. */
   #received = 0;
   #delivered = 0;
@@ -289,7 +289,7 @@ export class BatchedSocket implements PacketSocket {
 
   /** Receives the next batch. Returns false when there is none. */
   #receive(): boolean {
-    threadRing ??= this.#ring ?? new Ring();
+    threadRing ??= this.#ring ?? new PacketRing();
     this.#ring = threadRing;
     const count = (this.#socket as NativeUdpSocket).receive(this.#ring.bytes);
     this.#delivered = 0;
@@ -301,7 +301,7 @@ export class BatchedSocket implements PacketSocket {
   /** Delivers the datagrams of one turn, and returns their number. */
   #deliverTurn(): number {
     const first = this.#delivered;
-    const ring = this.#ring as Ring;
+    const ring = this.#ring as PacketRing;
     for (let bytes = 0; bytes < TURN_BYTES && this.#delivered < this.#received && this.#closing === undefined; ) {
       bytes += this.#deliver(ring, this.#delivered++ * DESCRIPTOR.stride);
     }
@@ -309,7 +309,7 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /** Delivers one datagram and returns its length. */
-  #deliver({ bytes, view }: Ring, at: number): number {
+  #deliver({ bytes, view }: PacketRing, at: number): number {
     const flags = view.getUint8(at + DESCRIPTOR.flags);
     if ((flags & DESCRIPTOR_FLAG.updates) !== 0) this.#handlers.updates?.(localIpAt(bytes, at, flags));
     if ((flags & DESCRIPTOR_FLAG.taken) !== 0) return 0;
@@ -327,7 +327,7 @@ export class BatchedSocket implements PacketSocket {
   }
 
   #drainRefusals(): void {
-    threadRing ??= new Ring();
+    threadRing ??= new PacketRing();
     const { bytes, view } = threadRing;
     const count = (this.#socket as NativeUdpSocket).errors(bytes);
     const refused: Address[] = [];

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { statsOf } from '../../src/agent/api/stats.ts';
 import type { MetricSource } from '../../src/agent/context.ts';
 import { HttpError } from '../../src/agent/http/answers.ts';
-import { Caller } from '../../src/agent/http/caller.ts';
+import { HttpCaller } from '../../src/agent/http/caller.ts';
 import type { HttpRequest, Route } from '../../src/agent/http/port.ts';
 import { COMPAT_NAMES, type CompatName } from '../../src/agent/metrics/compat.ts';
 import { countRequests } from '../../src/agent/metrics/requests.ts';
@@ -31,7 +31,7 @@ async function get(path: string, { like = undefined as CompatName | undefined, a
     headers: { accept },
     body: new Uint8Array(),
     from: 'loopback',
-    caller: new Caller(),
+    caller: new HttpCaller(),
   };
   return String((await route?.handle(request))?.body);
 }

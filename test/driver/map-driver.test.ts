@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { MapDriver } from '../../src/driver/map-driver.ts';
 import { BODY } from '../../src/state/replication/body.ts';
 import { writeEntries } from '../../src/state/replication/rumors.ts';
-import { encodeValue, recordKey, SPACE, writerOf } from '../../src/state/store/record.ts';
+import { encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/state/store/record.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
@@ -98,7 +98,7 @@ it('a member that has written a record is a peer before its announcement comes, 
   await change('restarted', { replicates: false, startedMs: 3000 });
   const value = encodeValue({ expiresMs: 0, base: { timeMs: 0, counter: 0 }, payload: bytesOf('v') });
   const entries = ['writer', 'restarted'].map((name) => ({
-    key: recordKey(SPACE.own, bytesOf(name), bytesOf('k')),
+    key: recordKey(KEY_SPACE.own, bytesOf(name), bytesOf('k')),
     writer: writerOf(name, 2000, true),
     ...{ sequence: 1, timeMs: 1, counter: 0, kind: 0, value },
   }));

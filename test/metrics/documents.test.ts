@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { Names } from '../../src/agent/dns/names.ts';
-import { Responder } from '../../src/agent/dns/responder.ts';
+import { DnsResponder } from '../../src/agent/dns/responder.ts';
 import { Handlers } from '../../src/agent/handlers/handlers.ts';
 import { countRequests } from '../../src/agent/metrics/requests.ts';
 import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
@@ -18,7 +18,7 @@ async function names(): Promise<Set<string>> {
   const context = fakeContext(sim.cluster('a'));
   const handlers = new Handlers(context.cluster, context.log, []);
   const server = { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' };
-  const dns = new Responder(new Names(context.cluster, context.catalog, { now: () => 0 }), server);
+  const dns = new DnsResponder(new Names(context.cluster, context.catalog, { now: () => 0 }), server);
   const agent = { ...context, metricSources: [() => handlers.metrics(), () => dns.metrics()] };
   const route = countRequests(agent, metricsRoutes(agent)).find(({ path }) => path === '/metrics');
   const answer = await route?.handle({} as Parameters<typeof route.handle>[0]);

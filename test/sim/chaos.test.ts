@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/sim/chaos/check-history.ts';
 import { DELETED } from '../../src/sim/chaos/history.ts';
 import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
-import { drawScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
+import { randomChaosScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const [A, B] = ['a#1', 'b#1'];
@@ -74,7 +74,7 @@ describe('the checker of histories', () => {
 
 describe('chaos trials', () => {
   it('the seeds include clusters of 40 to 200 members, hours of faults, and every kind of step', () => {
-    const scales = Array.from({ length: 5000 }, (_, seed) => drawScale(seed));
+    const scales = Array.from({ length: 5000 }, (_, seed) => randomChaosScale(seed));
     expect(scales.filter(({ members }) => members >= 40).length).toBeGreaterThan(200);
     expect(Math.max(...scales.map(({ members }) => members))).toBeGreaterThan(180);
     expect(scales.some(({ members, faultsMs }) => members >= 40 && faultsMs >= 3_600_000)).toBe(true);

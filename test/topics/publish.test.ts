@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { History } from '../../src/layers/broadcast/history.ts';
+import { BroadcastHistory } from '../../src/layers/broadcast/history.ts';
 import { idOf } from '../../src/layers/broadcast/id.ts';
 import { OUTLET_BYTES_MAX } from '../../src/topics/outlet.ts';
 import { countMessages, parseChanges } from '../../src/topics/wire.ts';
@@ -145,7 +145,7 @@ it('a malformed chunk or list of subscriptions is refused whole', () => {
 
 it('the history of a sender knows duplicates and holes where its counter wraps around', () => {
   const missed = [];
-  const history = new History((origin) => missed.push(origin));
+  const history = new BroadcastHistory((origin) => missed.push(origin));
   const add = (count) => history.add(0, idOf(1, count), 'a');
   expect([2 ** 32 - 1, 1, 0, 3, 2 ** 32 - 1, 0, 1].map(add)).toEqual([true, true, true, true, false, false, false]);
   history.tick(history.dueMs);

@@ -1,6 +1,6 @@
 import type { Clock } from '../../util/clock.ts';
 import { PrefixIndex } from '../../util/prefix-index.ts';
-import type { Caller } from '../http/caller.ts';
+import type { HttpCaller } from '../http/caller.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
 import { durationOf } from '../http/query.ts';
 import { withOneTimer } from '../one-timer.ts';
@@ -156,7 +156,7 @@ export class BlockingQueries {
     for (const wake of [...topic.waiting]) wake();
   }
 
-  #change(topic: Topic, waitMs: number, caller: Caller): Promise<Answer> {
+  #change(topic: Topic, waitMs: number, caller: HttpCaller): Promise<Answer> {
     // The prefix depends on the current answer, but it cannot become outdated while a client waits, because a changed
     // answer wakes all waiting clients. So finish() can safely use the same prefix to stop watching.
     const prefix = watchedPrefixOf(topic);

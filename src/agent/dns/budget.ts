@@ -4,7 +4,7 @@ import { DNS_LIMITS } from './limits.ts';
 const SECOND_MS = 1000;
 
 /** Rate limit for UDP answers: the bytes that each address may still get in this second. */
-export class Budget {
+export class DnsBudget {
   readonly #spent = new Map<string, number>();
   readonly #ownHost: string;
   #endsMs = 0;

@@ -4,7 +4,7 @@ import type { AgentContext } from '../context.ts';
 import { addressOf } from '../settings/http-settings.ts';
 import type { Settings } from '../settings/table.ts';
 import { Names } from './names.ts';
-import { Responder } from './responder.ts';
+import { DnsResponder } from './responder.ts';
 import { DnsServer } from './server.ts';
 
 /** The port of Consul's agents. */
@@ -27,7 +27,7 @@ export async function startDns(
   if (!address) return undefined;
   const { host, port } = address;
   const { cluster, catalog, log } = agent;
-  const responder = new Responder(new Names(cluster, catalog, systemClock(true)), {
+  const responder = new DnsResponder(new Names(cluster, catalog, systemClock(true)), {
     domains: consulCompat ? ['consul', 'hearsay'] : ['hearsay'],
     ttl: Math.floor(dnsTtl / 1000),
     // If we listen on a wildcard address, give resolvers the member's own address as that of the name server.

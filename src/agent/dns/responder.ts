@@ -41,7 +41,7 @@ const COPY_TIMES = [3600, 600, 86_400] as const;
 const HOST_NAME = /^(?=.{1,230}$)[\w-]{1,63}(\.[\w-]{1,63})*$/;
 
 /** Answers DNS queries about the cluster. It only turns packets into packets; DnsServer does the I/O. */
-export class Responder {
+export class DnsResponder {
   readonly #names: Names;
   readonly #options: ResponderOptions;
   readonly #writer = new AnswerWriter();

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { formatHostPort } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { Budget } from './budget.ts';
+import { DnsBudget } from './budget.ts';
 import { QUERY_BYTES_MAX } from './format.ts';
 import { DNS_LIMITS } from './limits.ts';
 import { UdpSockets } from './udp-sockets.ts';
@@ -38,14 +38,14 @@ export class DnsServer {
   readonly #udp: UdpSockets;
   readonly #tcp: Server;
   readonly #connections = new Set<Socket>();
-  readonly #budget: Budget;
+  readonly #budget: DnsBudget;
   readonly #options: DnsServerOptions;
 
   private constructor(options: DnsServerOptions, host: string, tcp: Server, port: number) {
     this.#options = options;
     this.host = host;
     this.port = port;
-    this.#budget = new Budget(host);
+    this.#budget = new DnsBudget(host);
     this.#udp = new UdpSockets(host, port, {
       onPacket: (...given) => this.#answerPacket(...given),
       onFault: options.onFault,

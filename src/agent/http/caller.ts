@@ -4,7 +4,7 @@ const nothing = (): void => undefined;
  * The client of one request. Its AbortSignal is created only on demand, because a signal takes a kilobyte, and
  * thousands of clients may be waiting for an answer.
  */
-export class Caller {
+export class HttpCaller {
   /** Called when the client disconnects before it has its answer. Only one listener is supported. */
   onGone: () => void = nothing;
   #hasGone = false;

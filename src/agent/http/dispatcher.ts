@@ -1,6 +1,6 @@
 import { answerOf, HttpError, text } from './answers.ts';
-import type { Caller } from './caller.ts';
-import { type Gate, type RequestHead, VIEWER_PROTOCOL } from './gate.ts';
+import type { HttpCaller } from './caller.ts';
+import { type HttpGate, type RequestHead, VIEWER_PROTOCOL } from './gate.ts';
 import { HEADER_BYTES, type HttpLimits } from './limits.ts';
 import type { Channel, HttpRequest, HttpResponse, Route } from './port.ts';
 import { Router } from './router.ts';
@@ -8,7 +8,7 @@ import { Router } from './router.ts';
 /** A request that has been routed and authorized, and whose body may not have been read yet. */
 export interface Exchange {
   /** Runs the route. Never rejects. */
-  run(body: Uint8Array, caller: Caller): Promise<HttpResponse>;
+  run(body: Uint8Array, caller: HttpCaller): Promise<HttpResponse>;
   /** Call this once, when the answer was sent or the client has disconnected. */
   end(): void;
 }
@@ -26,7 +26,7 @@ export interface Admission {
 export interface DispatcherSetup {
   readonly routes: readonly Route[];
   readonly channels: readonly Channel[];
-  readonly gate: Gate;
+  readonly gate: HttpGate;
   readonly limits: HttpLimits;
   /** Called for unexpected errors in routes. */
   readonly onFault: (error: unknown, request: string) => void;
@@ -37,7 +37,7 @@ export class Dispatcher {
   readonly limits: HttpLimits;
   readonly channels: ReadonlyMap<string, Channel>;
   readonly #router: Router;
-  readonly #gate: Gate;
+  readonly #gate: HttpGate;
   readonly #onFault: DispatcherSetup['onFault'];
   /** The number of open requests and viewers, by client address. Clients on this machine are not counted. */
   readonly #busy = new Map<string, number>();

@@ -50,7 +50,7 @@ const SEND_TOKEN = 'Send one in the header "Authorization: Bearer TOKEN".';
  * apply to it. The Host header must name this machine, which defeats DNS rebinding. And cross-origin requests,
  * including WebSockets, are refused.
  */
-export class Gate {
+export class HttpGate {
   readonly #access: Access;
   #tokens: readonly Uint8Array[] = [];
 

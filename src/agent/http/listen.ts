@@ -3,7 +3,7 @@ import { formatHostPort } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { CertificateRenewal } from './certificate.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { type Access, Gate } from './gate.ts';
+import { type Access, HttpGate } from './gate.ts';
 import { HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { loadUws, type Uws } from './load-uws.ts';
 import { NodeServer } from './node-server.ts';
@@ -40,7 +40,7 @@ export async function listen(options: ListenOptions): Promise<HttpServer> {
   const { socket, addresses, routes, channels = [], access = {}, certificate, onFault = () => undefined } = options;
   const isOpenToAll = channels.length === 0 && routes.every((route) => route.access === 'open');
   if (!isOpenToAll) for (const { host } of addresses) checkProtection(host, access, certificate);
-  const gate = new Gate(access);
+  const gate = new HttpGate(access);
   const limits = { ...HTTP_LIMITS, ...options.limits };
   const dispatcher = new Dispatcher({ routes, channels, gate, limits, onFault });
   const { uws, reason } = chooseServer(options);

@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { HttpError } from './answers.ts';
-import { Caller } from './caller.ts';
+import { HttpCaller } from './caller.ts';
 import { type Dispatcher, hasBody, refusal, tooLarge } from './dispatcher.ts';
 import { type RequestHead, VIEWER_PROTOCOL } from './gate.ts';
 import { HEADER_BYTES, VIEWER_IDLE_S, VIEWER_MESSAGE_BYTES } from './limits.ts';
@@ -121,7 +121,7 @@ export class NodeServer implements ServerFace {
   }
 
   async #answer(head: RequestHead, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const caller = new Caller();
+    const caller = new HttpCaller();
     let end: () => void = () => undefined;
     const { socket } = request;
     const queue = this.#queues.get(socket) ?? [];
@@ -163,7 +163,7 @@ export class NodeServer implements ServerFace {
     return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces, length);
   }
 
-  async #write(response: ServerResponse, answer: HttpResponse, caller: Caller): Promise<void> {
+  async #write(response: ServerResponse, answer: HttpResponse, caller: HttpCaller): Promise<void> {
     if (caller.hasGone) return;
     const { status, headers, body } = outgoing(answer);
     const { stallMs } = this.#dispatcher.limits;

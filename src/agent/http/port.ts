@@ -3,7 +3,7 @@
  * uWebSockets.js and on `node:http`.
  */
 
-import type { Caller } from './caller.ts';
+import type { HttpCaller } from './caller.ts';
 
 /** A request. All values are copies: a handler may keep them. */
 export interface HttpRequest {
@@ -19,7 +19,7 @@ export interface HttpRequest {
   /** Where the request came from: the agent's unix socket, this machine, or another one. */
   readonly from: 'socket' | 'loopback' | 'network';
   /** Signals when the client has disconnected. */
-  readonly caller: Caller;
+  readonly caller: HttpCaller;
 }
 
 export interface HttpResponse {

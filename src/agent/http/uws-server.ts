@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { STATUS_CODES } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { HttpError } from './answers.ts';
-import { Caller } from './caller.ts';
+import { HttpCaller } from './caller.ts';
 import { type Admission, type Dispatcher, hasBody, refusal, tooLarge, tooSlow } from './dispatcher.ts';
 import type { RequestHead } from './gate.ts';
 import { VIEWER_IDLE_S, VIEWER_MESSAGE_BYTES } from './limits.ts';
@@ -196,7 +196,7 @@ export class UwsServer implements ServerFace {
 
 /** Wraps one request, and tracks whether uWebSockets.js still allows access to its response. */
 class Client {
-  readonly caller = new Caller();
+  readonly caller = new HttpCaller();
   readonly #response: UwsResponse;
   readonly #isHead: boolean;
   readonly #hasBody: boolean;

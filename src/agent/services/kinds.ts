@@ -1,5 +1,5 @@
 import { HearsayError } from '../../util/errors.ts';
-import { type Kind, Refusal } from '../settings/kinds.ts';
+import { type Kind, SettingRefusal } from '../settings/kinds.ts';
 import { readCheck, readService } from './definition.ts';
 import type { Author } from './fields.ts';
 
@@ -11,7 +11,7 @@ function defined<T>(what: string, read: (value: unknown, author: Author) => T): 
       try {
         return [given].flat().map((one) => read(one, { allowsScripts: true, isFile: true, warn }));
       } catch (error) {
-        throw error instanceof HearsayError ? new Refusal(`expected a ${what}, but ${error.message}`) : error;
+        throw error instanceof HearsayError ? new SettingRefusal(`expected a ${what}, but ${error.message}`) : error;
       }
     },
     merge: (first, second) => [...first, ...second],

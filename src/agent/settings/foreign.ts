@@ -6,7 +6,7 @@ import type { SettingName } from './table.ts';
 // only a warning.
 
 /** Keys of Serf or Consul that map to one of our settings, each with the function that converts its value. */
-export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
+export const FOREIGN_SETTINGS: Readonly<Record<string, readonly [SettingName, (value: unknown) => unknown]>> = {
   role: ['tags', (role) => ({ role })],
   encrypt: ['keys', (key) => (key === '' ? [] : key)],
   log_json: ['logFormat', (isJson) => (parseBoolean(isJson) ? 'json' : 'auto')],

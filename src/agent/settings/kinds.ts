@@ -26,7 +26,7 @@ export interface Kind<T> {
   readonly expected: string;
   /** The allowed values, if there is a fixed set of them. */
   readonly choices?: readonly T[];
-  /** Parses and validates a value. Throws a Refusal when it is invalid. */
+  /** Parses and validates a value. Throws a SettingRefusal when it is invalid. */
   read(value: unknown, place: Place): T;
   /** Formats the value as people write it, where its JSON would be less readable. */
   toText?(value: T): string;
@@ -35,7 +35,7 @@ export interface Kind<T> {
 }
 
 /** Why a value is invalid for its kind. `message` never contains the value, which may be a secret. */
-export class Refusal extends Error {
+export class SettingRefusal extends Error {
   /** Like `message`, but including the invalid value. */
   readonly detailed: string;
 
@@ -51,7 +51,7 @@ function simple<T>(expected: string, parse: (value: unknown, place: Place) => T 
     expected,
     read: (given, place) => {
       const value = parse(given, place);
-      if (value === undefined) throw new Refusal(`expected ${expected}`, given);
+      if (value === undefined) throw new SettingRefusal(`expected ${expected}`, given);
       return value;
     },
   };
@@ -152,7 +152,7 @@ export const PAIRS: Kind<Pairs> = {
     const pairs = typeof given === 'string' ? parsePairs(given) : isRecord(given) ? Object.entries(given) : undefined;
     const texts = pairs?.map(([name, value]) => [name, parseText(value)] as const);
     const [wrong, value] = pairs?.find((_, i) => texts?.[i]?.[1] === undefined) ?? [];
-    if (wrong !== undefined) throw new Refusal(`expected a text for ${JSON.stringify(wrong)}`, value);
+    if (wrong !== undefined) throw new SettingRefusal(`expected a text for ${JSON.stringify(wrong)}`, value);
     const isWrong = typeof given === 'string' && texts?.some(([name]) => name === '');
     return texts && !isWrong ? (Object.fromEntries(texts) as Pairs) : undefined;
   }),
@@ -164,7 +164,7 @@ export const KEY: Kind<string> = {
   expected: '16, 24 or 32 bytes in base64 (hearsay keygen makes one)',
   read: (given) => {
     const bytes = parseKey(given);
-    if (typeof bytes === 'string') throw new Refusal(`${bytes}; hearsay keygen makes one`);
+    if (typeof bytes === 'string') throw new SettingRefusal(`${bytes}; hearsay keygen makes one`);
     return Buffer.from(bytes).toString('base64');
   },
 };

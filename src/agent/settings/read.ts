@@ -3,9 +3,9 @@ import { join, resolve } from 'node:path';
 import { closest } from '../../util/misspelling.ts';
 import { type Entry, readEntries } from '../input/document.ts';
 import { InputError, readText, variable, withoutLineEnds } from '../input/text.ts';
-import { isUnset, TRANSLATED, whyUnused } from './foreign.ts';
+import { FOREIGN_SETTINGS, isUnset, whyUnused } from './foreign.ts';
 import { historyPath } from './key-history.ts';
-import { type Place, Refusal } from './kinds.ts';
+import { type Place, SettingRefusal } from './kinds.ts';
 import {
   allSettings,
   flagOf,
@@ -92,7 +92,7 @@ class SettingsReader {
     try {
       return kind.read(given, { source, warn: (message) => this.#warnings.push(`${from}: ${message}`) });
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof SettingRefusal)) throw error;
       this.#problems.push(`${from}: ${isSecret ? error.message : error.detailed}`);
       return undefined;
     }
@@ -144,7 +144,9 @@ class SettingsReader {
    */
   #take({ key, value }: Entry, from: string): void {
     const why = whyUnused(key);
-    const translated = Object.hasOwn(TRANSLATED, key.toLowerCase()) ? TRANSLATED[key.toLowerCase()] : undefined;
+    const translated = Object.hasOwn(FOREIGN_SETTINGS, key.toLowerCase())
+      ? FOREIGN_SETTINGS[key.toLowerCase()]
+      : undefined;
     const name = translated?.[0] ?? settingNamed(key);
     if (why !== undefined) this.#warnings.push(`${from}: ${why}`);
     else if (name === undefined) this.#problems.push(`${from}: ${key} is not a setting${suggestion(key)}`);

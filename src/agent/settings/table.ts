@@ -13,7 +13,7 @@ import {
   listenAddress,
   PAIRS,
   parsed,
-  Refusal,
+  SettingRefusal,
   SWITCH,
   text,
   time,
@@ -371,7 +371,7 @@ function seedsIn(ways: string): string[] {
   const commandAt = ways.search(/(^|[,\n])\s*exec=|$/);
   const plain = ways.slice(0, commandAt);
   if (/(^|[\s,])provider\s*=/.test(plain))
-    throw new Refusal(
+    throw new SettingRefusal(
       'cloud auto-join is not supported; use dns+host, k8s=service, or exec= with a command that prints the addresses, such as "exec=discover -q addrs provider=..."',
     );
   return parseList(expandAddresses(plain) + ways.slice(commandAt));

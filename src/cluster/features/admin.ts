@@ -21,7 +21,7 @@ import {
 } from '../input/arguments.ts';
 import { describe, invalidValue } from '../input/describe.ts';
 import type { Member } from '../members/member.ts';
-import { pairsOf } from './nearest.ts';
+import { roundTripsByName } from './nearest.ts';
 import {
   answerOperator,
   isSuspicionReport,
@@ -182,7 +182,7 @@ export class ClusterAdmin {
     const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
     const request = { ...askArguments(options, undefined), news: aged };
     const { names, afterMs, unaware, silent } = await callLayer(this.#layers, 'reports', 'spread', request);
-    return { arrivals: new Map(pairsOf({ names, rttMs: afterMs })), unaware, silent };
+    return { arrivals: new Map(roundTripsByName({ names, rttMs: afterMs })), unaware, silent };
   }
 
   /**
@@ -276,7 +276,7 @@ export class ClusterAdmin {
   /** Pings all living members, also those of memberlist and Serf: 2,000 per second, each up to five times. */
   async reachability(): Promise<Reachability> {
     const { trips, missing } = await this.#call('callRoll');
-    return { answered: new Map(pairsOf(trips)), missing };
+    return { answered: new Map(roundTripsByName(trips)), missing };
   }
 
   /**
@@ -284,7 +284,7 @@ export class ClusterAdmin {
    * node has probed or that answered reachability(). Sends nothing.
    */
   async roundTrips(): Promise<ReadonlyMap<string, number>> {
-    return new Map(pairsOf(await callLayer(this.#layers, 'coordinates', 'distances')));
+    return new Map(roundTripsByName(await callLayer(this.#layers, 'coordinates', 'distances')));
   }
 
   /**

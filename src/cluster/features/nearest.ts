@@ -21,7 +21,7 @@ export interface NearestOptions {
 type Choose = (members: readonly Member[], distances: Distances) => Member[];
 
 /** Pairs the name of each member with its round trip from this node, in ms. */
-export function pairsOf({ names, rttMs }: Distances): [string, number][] {
+export function roundTripsByName({ names, rttMs }: Distances): [string, number][] {
   return names.map((name, i) => [name, rttMs[i] as number]);
 }
 
@@ -37,7 +37,7 @@ export function nearestArguments(count: number, options: NearestOptions): Choose
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('filter', filter, 'a function that takes a member'));
   }
   return (members, distances) => {
-    const known = new Map(pairsOf(distances));
+    const known = new Map(roundTripsByName(distances));
     const farOf = ({ name }: Member): number => known.get(name) ?? Number.MAX_VALUE;
     return members
       .filter((member) => member.status === 'alive' && !member.isSelf && filter(member))

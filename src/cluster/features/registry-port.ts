@@ -9,7 +9,7 @@ import { zoneOf } from '../../wire/zone.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import type { Bridge } from '../bridge/bridge.ts';
 import type { ClusterMap } from './map.ts';
-import { distancesTo, pairsOf } from './nearest.ts';
+import { distancesTo, roundTripsByName } from './nearest.ts';
 import type { ClusterNode } from './node.ts';
 import type { Requests } from './requests.ts';
 
@@ -54,7 +54,7 @@ export function openRegistry(
     clock,
     map: cluster.map(SERVICES_MAP, OPTIONS),
     members: () => bridge.members(),
-    distances: async () => pairsOf(await distancesTo(bridge.members(), cluster)),
+    distances: async () => roundTripsByName(await distancesTo(bridge.members(), cluster)),
     zoneOf: (meta) => zoneOf(meta)?.name,
     ping: (member) => cluster.ping(member),
     explain: (member, key) => clock.during(requests.explain(member, key)),

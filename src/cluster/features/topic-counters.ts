@@ -1,5 +1,5 @@
 import type { TopicIndex } from '../../topics/topic-index.ts';
-import { RecentCount } from '../../util/recent-count.ts';
+import { RateCounter } from '../../util/rate-counter.ts';
 
 /** Maximum number of topics with counters. One more makes the quieter half lose theirs. */
 const COUNTED_MAX = 1024;
@@ -29,8 +29,8 @@ class Counts {
   sent = 0;
   received = 0;
   gaps = 0;
-  readonly recentlySent = new RecentCount(RATE_PERIOD_MS);
-  readonly recentlyReceived = new RecentCount(RATE_PERIOD_MS);
+  readonly recentlySent = new RateCounter(RATE_PERIOD_MS);
+  readonly recentlyReceived = new RateCounter(RATE_PERIOD_MS);
 
   send(nowMs: number): void {
     this.sent++;

@@ -13,7 +13,7 @@ const PROTOCOL = 'hearsay';
 export const wantsToken = signal('');
 
 /** An error response, with the agent's message. */
-export class Refusal extends Error {
+export class AgentRefusal extends Error {
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -40,7 +40,7 @@ export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   const words = (await response.text()).trim().slice(0, 400) || `It answered ${response.status}.`;
   // Ask for a token only if the rejected one is still the saved one. The user may have entered a new one meanwhile.
   if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value = words;
-  throw new Refusal(response.status, words);
+  throw new AgentRefusal(response.status, words);
 }
 
 export const source: Source = {

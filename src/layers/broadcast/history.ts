@@ -24,7 +24,7 @@ interface Sender {
  * Records which messages of each sender have arrived. A sender numbers its messages, so one range describes any number
  * of them. That recognizes a duplicate however late it comes, and a hole between two ranges is a missed message.
  */
-export class History {
+export class BroadcastHistory {
   readonly #senders = new BoundedMap<number, Sender>(HISTORY_SENDERS_MAX);
   readonly #missed: (origin: string) => void;
   dueMs = Number.POSITIVE_INFINITY;

@@ -15,7 +15,7 @@ import { MemberStreams } from './member-streams.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedReceiver } from './order.ts';
 import { Outgoing, type OwnMessage } from './outgoing.ts';
-import { Receiver, type TreeAnswerRequest } from './receiver.ts';
+import { BroadcastReceiver, type TreeAnswerRequest } from './receiver.ts';
 import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
@@ -103,7 +103,7 @@ export class Broadcast implements Layer {
    * deleted entries again.
    */
   #evictions: Iterator<Forwarder> | undefined;
-  readonly #receiver: Receiver;
+  readonly #receiver: BroadcastReceiver;
   readonly #outgoing: Outgoing;
   readonly #backlog = new Backlog((from, message) => this.#accept(from, message));
   readonly #transfers = new Transfers();
@@ -124,7 +124,7 @@ export class Broadcast implements Layer {
   constructor(port: BuiltInPort, delivery: TreeDelivery, ordered = new OrderedReceiver()) {
     this.#port = port;
     this.#ordered = ordered;
-    this.#receiver = new Receiver(port, delivery, ordered);
+    this.#receiver = new BroadcastReceiver(port, delivery, ordered);
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
       random: () => Math.floor(port.random() * 2 ** 32),

@@ -7,7 +7,7 @@ import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
 import type { Forwarder } from './forwarder.ts';
-import { History } from './history.ts';
+import { BroadcastHistory } from './history.ts';
 import type { TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
@@ -30,11 +30,11 @@ const PROGRESS_MS = 100;
 export const REQUEST_IDS_MAX = 65_536;
 
 /** Passes messages and requests to the program, and answers the requests that the engine can answer. */
-export class Receiver {
+export class BroadcastReceiver {
   readonly #port: BuiltInPort;
   readonly #delivery: TreeDelivery;
   /** Created with the first message. */
-  #history: History | undefined;
+  #history: BroadcastHistory | undefined;
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
   /** The requests that were passed to the program, by their numbers. */
@@ -73,7 +73,7 @@ export class Receiver {
   /** Handles a newly received message locally. `forwarder` has already passed it on to other members. */
   receive(nowMs: number, forwarder: Forwarder, message: TreeMessage): void {
     const { request } = forwarder;
-    this.#history ??= new History((origin) => this.#delivery.missed?.(origin));
+    this.#history ??= new BroadcastHistory((origin) => this.#delivery.missed?.(origin));
     if (request !== undefined) this.#ask(nowMs, forwarder, request, message.origin);
     else if (!this.#history.add(nowMs, message.id, message.origin)) this.#confirm(forwarder, true);
     else if (message.isPart) this.#addPart(nowMs, message);

@@ -22,7 +22,7 @@ export type CallHandler = (nowMs: number, subject: number, fields: ByteReader, d
  * Requests between core members, the members through which leaf nodes use the cluster. Each request is handled once,
  * however often it arrives.
  */
-export class Calls {
+export class CoreCalls {
   readonly #port: LayerPort;
   readonly #handle: CallHandler;
   readonly #asker: Asker;

@@ -34,7 +34,7 @@ interface Own {
  * member that keeps the entry is chosen by rendezvous hashing, as in `cluster.owners()`. So only a few members hear of
  * each leaf.
  */
-export class Directory {
+export class LeafDirectory {
   readonly #port: LayerPort;
   /** The leaves that are attached to this member, by name. */
   readonly #own = new Map<string, Own>();

@@ -8,8 +8,8 @@ import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
-import { Calls } from './calls.ts';
-import { Directory } from './directory.ts';
+import { CoreCalls } from './calls.ts';
+import { LeafDirectory } from './directory.ts';
 import {
   CORE,
   encodeFrame,
@@ -89,8 +89,8 @@ export const leaves: BuiltInKind<Layer, LeavesOptions | undefined> = {
 class Leaves implements Layer {
   readonly #port: BuiltInPort;
   readonly #leaves: AttachedLeaves;
-  readonly #directory: Directory;
-  readonly #calls: Calls;
+  readonly #directory: LeafDirectory;
+  readonly #calls: CoreCalls;
   readonly #unicasts: UnicastRouter;
   /** The requests that were passed to the program, by their numbers, the oldest first. */
   readonly #requests = new BoundedMap<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>(
@@ -101,7 +101,7 @@ class Leaves implements Layer {
 
   constructor(port: BuiltInPort, secret: Uint8Array | undefined) {
     this.#port = port;
-    this.#directory = new Directory(port);
+    this.#directory = new LeafDirectory(port);
     const host = {
       changed: (nowMs: number, name: string, isHere: boolean) => this.#directory.noteOwn(nowMs, name, isHere),
       frame: (nowMs: number, leaf: AttachedLeaf, frame: Frame) => this.#onFrame(nowMs, leaf, frame),
@@ -112,7 +112,7 @@ class Leaves implements Layer {
       forward: (to, fields, done) => this.#calls.ask(this.#nowMs, to, SUBJECT.deliver, fields, done),
       find: (name, done) => this.#find(this.#nowMs, name, done),
     });
-    this.#calls = new Calls(port, (nowMs, subject, fields, done) => {
+    this.#calls = new CoreCalls(port, (nowMs, subject, fields, done) => {
       if (subject === SUBJECT.find) done(concatBytes(this.#directory.coresOf(nowMs, fields.text()).map(textField)));
       else if (subject === SUBJECT.deliver)
         this.#unicasts.onForwarded(nowMs, fields, (delivery) => done(Uint8Array.of(delivery)));

@@ -9,7 +9,7 @@ const WAIT_MS_MAX = 3000;
  * Estimates how long after its first announcement a message arrives. If a member waited for less than that time, it
  * would request messages that are still in flight, and would get them twice.
  */
-export class Lateness {
+export class OverlayLateness {
   readonly #samples = new Float64Array(SAMPLES).fill(FIRST_MS);
   #next = 0;
   /** How long to wait for an announced message, ms. */

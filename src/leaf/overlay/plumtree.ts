@@ -1,6 +1,6 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 import { Budget } from './budget.ts';
-import { Lateness } from './lateness.ts';
+import { OverlayLateness } from './lateness.ts';
 
 /** A broadcast on its way. */
 export interface Payload {
@@ -103,7 +103,7 @@ export class Plumtree {
   readonly #kept = new Map<string, Kept>();
   #keptBytes = 0;
   readonly #missing = new Map<string, Missing>();
-  readonly #lateness = new Lateness();
+  readonly #lateness = new OverlayLateness();
   /** Messages to announce. */
   #recent: Kept[] = [];
   #announceAtMs = Number.POSITIVE_INFINITY;

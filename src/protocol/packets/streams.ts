@@ -54,7 +54,7 @@ const GRACE_MS = 1000;
  * A stream request that builds its bytes only when they are needed. So a refused connection does not cost the encoding
  * of a state with thousands of members.
  */
-class Request implements StreamRequest {
+class StreamRequestState implements StreamRequest {
   readonly id: number;
   readonly to: Address;
   readonly expectsReply: boolean;
@@ -143,7 +143,7 @@ export class Streams {
     for (let id = this.#waiting.shift(); id !== undefined; id = this.#waiting.shift()) {
       const entry = this.#open.get(id);
       if (entry === undefined) continue;
-      return new Request(id, entry.exchange, mayDefer, () => {
+      return new StreamRequestState(id, entry.exchange, mayDefer, () => {
         const plain = entry.exchange.message();
         if (entry.exchange.isDense) return { bytes: this.#envelope.wrapPacked(plain, true), pack: undefined };
         const pack = mayDefer ? this.#envelope.packJob(plain) : undefined;

@@ -1,7 +1,7 @@
 import type { StateEntry } from '../../state/reconcile/port.ts';
 import type { ReplicatedMap } from '../../state/replicated-map.ts';
 import { supersedes } from '../../state/store/precedence.ts';
-import { copyEntry, decodeValue, nodeOf, parseKey, SPACE } from '../../state/store/record.ts';
+import { copyEntry, decodeValue, KEY_SPACE, nodeOf, parseKey } from '../../state/store/record.ts';
 import { KIND } from '../../state/store/record-table.ts';
 import { latin1 } from '../../util/bytes.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -67,12 +67,12 @@ export class RecordChecker {
       if (survivors.length === 0) continue;
       const { key } = (survivors[0] as Written).entry;
       const space = parseKey(key)?.space;
-      if (space === SPACE.horizon) continue;
+      if (space === KEY_SPACE.horizon) continue;
       // Skip keys in the private namespace of a node that is down, because the map removes that namespace.
-      if (space === SPACE.own && !isUp(nodeOf((survivors[0] as Written).entry.writer))) continue;
+      if (space === KEY_SPACE.own && !isUp(nodeOf((survivors[0] as Written).entry.writer))) continue;
       const newest = survivors.map(({ entry }) => entry).reduce((a, b) => (supersedes(b, a) ? b : a));
       const held = map.record(key);
-      const isOwners = space === SPACE.own || space === SPACE.counter;
+      const isOwners = space === KEY_SPACE.own || space === KEY_SPACE.counter;
       if (held && isOwners && !list.some(({ entry }) => isSameWrite(entry, held)))
         throw new Error(`owners: ${node.name} holds ${show(key)} as ${held.writer} never wrote it`);
       if (held && isAsNew(held, newest)) continue;

@@ -7,7 +7,7 @@ import { LeafReader } from './leaf-reader.ts';
 import { Model, type Version } from './model.ts';
 import { COLLECTOR_MS, OWNER_TTL_MS, optionsOf, type SoakPlan } from './plan.ts';
 import { Mirror, readCells } from './reader.ts';
-import { KEYS, type SoakClock, Workload, type Writer } from './workload.ts';
+import { KEYS, type SoakClock, SoakWorkload, type Writer } from './workload.ts';
 
 const STEP_MS = 250;
 /** A write must have reached all members after this time, ms. */
@@ -63,7 +63,7 @@ export class Soak {
   readonly #plan: SoakPlan;
   readonly #random: Prng;
   readonly #clock: SoakClock;
-  readonly #workloads: ReadonlyMap<string, Workload>;
+  readonly #workloads: ReadonlyMap<string, SoakWorkload>;
   readonly #services = new Model();
   readonly #members = new Set<Member>();
   #endings: Ending[] = [];
@@ -83,7 +83,7 @@ export class Soak {
       nowMs: () => simulation.nowMs,
       dueMs: () => Math.max(this.#healedMs, simulation.nowMs + this.#deliveryMs),
     };
-    this.#workloads = new Map(MAPS.map((name) => [name, new Workload(plan, random, this.#clock)]));
+    this.#workloads = new Map(MAPS.map((name) => [name, new SoakWorkload(plan, random, this.#clock)]));
   }
 
   /** Rejects when an invariant is violated. */
@@ -305,7 +305,7 @@ export class Soak {
     const name = this.#pick(MAPS) as string;
     if (!reader.isReading && members.some(({ replicas }) => replicas.has(name)))
       reader
-        .read(name, `k${this.#random.below(KEYS)}`, (this.#workloads.get(name) as Workload).model)
+        .read(name, `k${this.#random.below(KEYS)}`, (this.#workloads.get(name) as SoakWorkload).model)
         .catch(this.#fail);
     reader.observe(this.#simulation.nowMs);
     if (this.#isOutage || this.#endings.length > 0) reader.excuse();
@@ -341,7 +341,7 @@ export class Soak {
       if (problem !== undefined) throw new Error(`${problem}, in ${where} of ${member.node.name} at ${nowMs} ms`);
     };
     for (const [name, { map, mirror, syncedMs }] of member.replicas) {
-      const workload = this.#workloads.get(name) as Workload;
+      const workload = this.#workloads.get(name) as SoakWorkload;
       const cells = readCells(map);
       workload.model.prune(nowMs, slowestMs);
       complain(workload.model.problemOf(cells, nowMs, wallMs, syncedMs), name);
@@ -360,7 +360,7 @@ export class Soak {
     );
   }
 
-  #growthOf({ stats }: ClusterMap, workload: Workload): string | undefined {
+  #growthOf({ stats }: ClusterMap, workload: SoakWorkload): string | undefined {
     const { records, tombstones } = stats;
     const tombstonesMax = workload.tombstonesMax(TOMBSTONE_MS + 2 * this.#plan.skewMs);
     if (tombstones > tombstonesMax) return `growth: ${tombstones} tombstones, expected at most ${tombstonesMax}`;

@@ -33,7 +33,7 @@ export interface SoakClock {
 /**
  * Writes to one map, and records each write in the Model. The map's size stays about the same, however long it runs.
  */
-export class Workload {
+export class SoakWorkload {
   readonly model = new Model();
   readonly #plan: SoakPlan;
   readonly #random: Prng;

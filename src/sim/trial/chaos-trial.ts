@@ -22,7 +22,7 @@ const SCALES = [
 ] as const;
 
 /** The size and the length of the trial of a seed. */
-export function drawScale(seed: number): Scale {
+export function randomChaosScale(seed: number): Scale {
   const random = new Prng(seed ^ 0x63_68_61_6f);
   const between = ([min, max]: readonly [number, number]): number => min + random.below(max - min + 1);
   let roll = random.below(1000);
@@ -41,7 +41,7 @@ export function drawScale(seed: number): Scale {
  */
 export async function runChaosTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   readOptions('runChaosTrial()', options, asIs(['backend', 'trace']));
-  const scale = drawScale(seed);
+  const scale = randomChaosScale(seed);
   const steps = drawSchedule(seed, scale);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
   const run = new ChaosRun(new SimulatedTestbed(simulation), seed);

@@ -1,5 +1,5 @@
 import type { MapStore } from '../../state/store/map-store.ts';
-import { encodeValue, nodeOf, recordKey, SPACE, type Space } from '../../state/store/record.ts';
+import { encodeValue, KEY_SPACE, nodeOf, recordKey, type Space } from '../../state/store/record.ts';
 import { KIND } from '../../state/store/record-table.ts';
 import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
@@ -33,6 +33,6 @@ export function injectLie(store: MapStore, victim: string, keys: readonly string
     store.table.log.cover(writer, 0, to);
     return `all have seen ${writer} up to ${to}`;
   }
-  if (writer.endsWith('!')) return forge(SPACE.own, victim, key);
-  return prng.below(2) === 0 ? forge(SPACE.counter, 'hits', writer) : forge(SPACE.shared, '', `forged ${key}`);
+  if (writer.endsWith('!')) return forge(KEY_SPACE.own, victim, key);
+  return prng.below(2) === 0 ? forge(KEY_SPACE.counter, 'hits', writer) : forge(KEY_SPACE.shared, '', `forged ${key}`);
 }

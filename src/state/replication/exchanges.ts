@@ -1,3 +1,4 @@
+import { assert } from '../../util/assert.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import {
@@ -406,6 +407,7 @@ export class Exchanges {
   #end(nowMs: number, exchange: Exchange, problem: string | undefined): void {
     if (!this.#exchanges.delete(keyOf(exchange.peer, exchange.id, exchange.isOpener))) return;
     if (!exchange.isOpener) this.#accepted--;
+    assert(this.#accepted >= 0, 'an exchange ends once');
     exchange.inbox.length = 0;
     const report: ExchangeReport = {
       peer: exchange.peer,

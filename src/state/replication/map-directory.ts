@@ -3,7 +3,7 @@ import { type ResolvedMapOptions, resolveMapOptions } from '../map-options.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { checkLimits } from '../store/limits.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { recordKey, SPACE } from '../store/record.ts';
+import { KEY_SPACE, recordKey } from '../store/record.ts';
 import { isReachable, type Peer } from './peers.ts';
 
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
@@ -98,5 +98,5 @@ export class MapDirectory {
 }
 
 function keyOf(member: string, map: string): Uint8Array {
-  return recordKey(SPACE.own, bytesOf(member), bytesOf(map));
+  return recordKey(KEY_SPACE.own, bytesOf(member), bytesOf(map));
 }

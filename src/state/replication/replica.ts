@@ -4,7 +4,7 @@ import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { copyEntry, nodeOf, SPACE } from '../store/record.ts';
+import { copyEntry, KEY_SPACE, nodeOf } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import type { ComparisonsPort } from './comparisons.ts';
@@ -273,7 +273,7 @@ export class Replica {
     // that this node owns, so send those too.
     if (hadNobody && replicaPeers.size > 0) {
       this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
-      for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
+      for (const slot of this.store.group(KEY_SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
     }
     // Run an exchange soon if the number of peers has doubled. Our latest rumors went only to the few members that we
     // knew to have the map, so the others may have missed them.
@@ -503,7 +503,7 @@ export class Replica {
     // A zone's map and the cluster's map of the same name are different maps.
     if (closed.#options.isLocal !== this.#options.isLocal) return;
     this.#inherited = Array.from(store.all(), (slot) => copyEntry(store.read(slot))).filter(
-      ({ key }) => key[0] !== SPACE.own && key[0] !== SPACE.horizon,
+      ({ key }) => key[0] !== KEY_SPACE.own && key[0] !== KEY_SPACE.horizon,
     );
   }
 

@@ -1,7 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { nodeOf, SPACE } from '../store/record.ts';
+import { KEY_SPACE, nodeOf } from '../store/record.ts';
 import { BODY, RECORDS } from './body.ts';
 import { HubRoute } from './hub-route.ts';
 import { isFirst, type ReplicaPeers } from './replica-peers.ts';
@@ -170,7 +170,7 @@ export class Spreader {
       if (this.#remoteZones.has(zone)) continue;
       // This zone is new to us, so it has missed the records that we wrote earlier. Queue all of them for it.
       const rumors = new RecordRumors(this.#store);
-      for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
+      for (const slot of this.#store.group(KEY_SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
       this.#remoteZones.set(zone, rumors);
       this.#planComparison(this.#store.node);
     }

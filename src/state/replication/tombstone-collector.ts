@@ -4,7 +4,7 @@ import { isSame } from '../reconcile/exchange-state.ts';
 import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { recordKey, SPACE } from '../store/record.ts';
+import { KEY_SPACE, recordKey } from '../store/record.ts';
 import { isReachable, type Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
@@ -150,7 +150,7 @@ export class TombstoneCollector {
    * True when some member has published a non-empty sum of tombstones for `untilMs` or later, and so waits for ours.
    */
   #othersWait(untilMs: number): boolean {
-    for (const slot of this.#store.group(SPACE.horizon, NO_GROUP)) {
+    for (const slot of this.#store.group(KEY_SPACE.horizon, NO_GROUP)) {
       const value = this.#store.valueAt(slot);
       const horizon = value && decode(value.payload);
       if (horizon && horizon.untilMs >= untilMs && horizon.sum.count > 0) return true;
@@ -193,7 +193,7 @@ export class TombstoneCollector {
 }
 
 function keyOf(name: string): Uint8Array {
-  return recordKey(SPACE.horizon, NO_GROUP, bytesOf(name));
+  return recordKey(KEY_SPACE.horizon, NO_GROUP, bytesOf(name));
 }
 
 function encode({ untilMs, sum }: Horizon): Uint8Array {

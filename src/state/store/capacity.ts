@@ -1,6 +1,6 @@
 import { assert } from '../../util/assert.ts';
 import { checkCapacity, exceededLimit, type MapLimits, type MapSize } from './limits.ts';
-import { type RecordKey, SPACE } from './record.ts';
+import { KEY_SPACE, type RecordKey } from './record.ts';
 
 /**
  * For records from other members, a replica multiplies its limits by this factor. Each member checks its writes only
@@ -39,7 +39,7 @@ export class Capacity {
   #tombstones = 0;
   #tombstoneBytes = 0;
   #horizons = 0;
-  /** The number of records that outlive their writer: all except those in SPACE.own and SPACE.horizon. */
+  /** The number of records that outlive their writer: all except those in KEY_SPACE.own and KEY_SPACE.horizon. */
   sharedRecords = 0;
   /** How many of `sharedRecords` are values, as opposed to tombstones. */
   sharedValues = 0;
@@ -74,12 +74,12 @@ export class Capacity {
 
   /** Counts a record that was added (1) or removed (-1). `hasEnded`: it is a tombstone, or has expired. */
   count(by: 1 | -1, key: RecordKey, bytes: number, hasEnded: boolean): void {
-    const isShared = key.space !== SPACE.own && key.space !== SPACE.horizon;
+    const isShared = key.space !== KEY_SPACE.own && key.space !== KEY_SPACE.horizon;
     if (isShared) this.sharedRecords += by;
     if (hasEnded) {
       this.#tombstones += by;
       this.#tombstoneBytes += by * bytes;
-    } else if (key.space === SPACE.horizon) this.#horizons += by;
+    } else if (key.space === KEY_SPACE.horizon) this.#horizons += by;
     else {
       this.#values += by;
       this.#valueBytes += by * bytes;
@@ -103,12 +103,12 @@ export class Capacity {
 
   /** The name of the limit that a new value from another member would exceed; undefined when there is room for it. */
   refusalOf(key: RecordKey, bytes: number): keyof MapSize | undefined {
-    if (key.space === SPACE.horizon) return this.#horizons < HORIZONS_MAX ? undefined : 'records';
+    if (key.space === KEY_SPACE.horizon) return this.#horizons < HORIZONS_MAX ? undefined : 'records';
     return exceededLimit(this.#limits, this.#sizeWith(key, bytes), REPLICA_SHARE);
   }
 
   #sizeWith(key: RecordKey, bytes: number): MapSize {
-    const ownRecords = key.space === SPACE.own ? (this.#owned.get(key.groupId) ?? 0) + 1 : 0;
+    const ownRecords = key.space === KEY_SPACE.own ? (this.#owned.get(key.groupId) ?? 0) + 1 : 0;
     return { ownRecords, records: this.#values + 1, totalBytes: this.#valueBytes + bytes };
   }
 

@@ -2,7 +2,7 @@ import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { OwnRecords } from './own-records.ts';
-import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './record.ts';
+import { decodeValue, KEY_SPACE, parseKey, type RecordKey, recordKey } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /**
@@ -55,11 +55,11 @@ export class CounterFolds {
    */
   ownKey(name: Uint8Array): Uint8Array {
     const store = this.#store;
-    const { writer, sequence } = store.nextWrite(SPACE.counter);
+    const { writer, sequence } = store.nextWrite(KEY_SPACE.counter);
     const known = this.#ownKeys.get(latin1(name));
     const slot = known ? store.table.find(known) : -1;
     if (known && slot >= 0 && store.table.timeMs(slot) > store.wallMs - this.keptMs / 2) return known;
-    const key = recordKey(SPACE.counter, name, bytesOf(known ? `${writer}.${sequence.toString(36)}` : writer));
+    const key = recordKey(KEY_SPACE.counter, name, bytesOf(known ? `${writer}.${sequence.toString(36)}` : writer));
     this.#ownKeys.set(latin1(name), key);
     return key;
   }
@@ -81,7 +81,7 @@ export class CounterFolds {
     const fold = foldOf(entry, rest);
     if (fold === undefined) return [];
     this.#folds.set(latin1(group), fold);
-    return [...this.#store.group(SPACE.counter, group)].filter((slot) => {
+    return [...this.#store.group(KEY_SPACE.counter, group)].filter((slot) => {
       const held = this.#store.read(slot);
       return this.contains(held, parseKey(held.key) as RecordKey);
     });
@@ -93,10 +93,10 @@ export class CounterFolds {
    */
   fold(knownMs: number, mayFold: () => boolean): void {
     const store = this.#store;
-    for (const name of store.groupsOf(SPACE.counter)) {
+    for (const name of store.groupsOf(KEY_SPACE.counter)) {
       const before = this.#folds.get(latin1(name));
       const isReset = before !== undefined && !this.#isPlausible(before);
-      const slots = store.group(SPACE.counter, name);
+      const slots = store.group(KEY_SPACE.counter, name);
       if (slots.size < FOLDED_MIN && !isReset) continue;
       const untilMs = Math.max(0, knownMs - this.keptMs);
       let { up, down } = before ?? { up: 0, down: 0 };
@@ -109,7 +109,7 @@ export class CounterFolds {
         [up, down, count] = [up + sums.up, down + sums.down, count + 1];
       }
       if ((count < FOLDED_MIN && !isReset) || !mayFold()) continue;
-      const key = recordKey(SPACE.counter, name, bytesOf(store.nextWrite(SPACE.counter).writer + FOLD_SUFFIX));
+      const key = recordKey(KEY_SPACE.counter, name, bytesOf(store.nextWrite(KEY_SPACE.counter).writer + FOLD_SUFFIX));
       store.overwrite(key, writeSums({ up, down }, untilMs, (before?.resets ?? 0) + Number(isReset)));
     }
   }

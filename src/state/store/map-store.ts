@@ -22,13 +22,13 @@ import {
   encodeValue,
   expiryOf,
   generationOf,
+  KEY_SPACE,
   mayWrite,
   nodeOf,
   parseKey,
   type RecordKey,
   type RecordValue,
   recordKey,
-  SPACE,
   type Space,
   VALUE_HEAD_BYTES,
 } from './record.ts';
@@ -185,7 +185,7 @@ export class MapStore implements ReconcileStore {
       this.clock.tick(wallMs);
     }
     const { timeMs, counter } = stamp ?? this.clock;
-    const { writer, sequence } = this.nextWrite((key[0] ?? SPACE.shared) as Space);
+    const { writer, sequence } = this.nextWrite((key[0] ?? KEY_SPACE.shared) as Space);
     const value = encodeValue({ expiresMs, base: held ? latestSeen(held) : NO_BASE, payload });
     const entry = { key, writer, sequence, timeMs, counter, kind, value };
     this.stats.written++;
@@ -259,7 +259,7 @@ export class MapStore implements ReconcileStore {
   #apply(nowMs: number, wallMs: number, entry: StateEntry): 'applied' | 'stale' | 'refused' | 'obsolete' {
     const key = parseKey(entry.key);
     if (key === undefined || !this.#isAllowed(wallMs, entry, key)) return 'refused';
-    if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
+    if (key.space === KEY_SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
     // Do not accept a tombstone for an expiry that is still in our future. It comes from a member of an older release
@@ -269,7 +269,7 @@ export class MapStore implements ReconcileStore {
     if (!held) {
       // An expired horizon leaves no tombstone, so members that drop it at different moments
       // would pass it around for ever.
-      if (key.space === SPACE.horizon && hasEnded(entry, wallMs)) return this.#cover(entry);
+      if (key.space === KEY_SPACE.horizon && hasEnded(entry, wallMs)) return this.#cover(entry);
       if (this.tombstones.isObsolete(entry)) return 'obsolete';
       if (this.#awaken(entry)) return this.#cover(entry);
     } else {
@@ -306,9 +306,9 @@ export class MapStore implements ReconcileStore {
   /** True when only this node may write the record: a key that it owns, its horizon, or its part of a counter. */
   #isOursAlone(key: RecordKey): boolean {
     const { space } = key;
-    if (space === SPACE.own) return key.groupText === this.node;
-    if (space === SPACE.horizon) return textOf(key.rest) === this.node;
-    return space === SPACE.counter && this.#writers.has(writerOfPart(key.rest));
+    if (space === KEY_SPACE.own) return key.groupText === this.node;
+    if (space === KEY_SPACE.horizon) return textOf(key.rest) === this.node;
+    return space === KEY_SPACE.counter && this.#writers.has(writerOfPart(key.rest));
   }
 
   /**
@@ -319,7 +319,7 @@ export class MapStore implements ReconcileStore {
   #defend(entry: StateEntry, slot: number): boolean {
     const value = slot < 0 ? undefined : this.valueAt(slot);
     if (value) this.#write(entry.key, slot, KIND.value, value.payload.slice(), value.expiresMs);
-    else if (entry.kind === KIND.value && entry.key[0] !== SPACE.horizon)
+    else if (entry.kind === KIND.value && entry.key[0] !== KEY_SPACE.horizon)
       this.#write(entry.key, slot, KIND.tombstone, NO_PAYLOAD, 0);
     else return false;
     return true;
@@ -330,7 +330,7 @@ export class MapStore implements ReconcileStore {
     const { limits, clockRefused } = this.#options;
     if (key.length > RECORD_KEY_BYTES_MAX || kind > KIND.tombstone || expiryOf(value) < 0) return false;
     if (!mayWrite(parsed, writer, kind === KIND.tombstone) || this.#isGone(writer)) return false;
-    if (parsed.space === SPACE.horizon || parsed.space === SPACE.counter) {
+    if (parsed.space === KEY_SPACE.horizon || parsed.space === KEY_SPACE.counter) {
       if (value.length > BOOKKEEPING_BYTES) return false;
     } else if (value.length > limits.valueBytes + VALUE_HEAD_BYTES) {
       this.#options.full?.('valueBytes');
@@ -366,9 +366,10 @@ export class MapStore implements ReconcileStore {
     const isTimed = expiryOf(entry.value) > 0;
     // `isEnd`: the record counts as a tombstone. An expired horizon (a bookkeeping record of TombstoneCollector) must
     // not become a tombstone, so it counts as a value until sweep() drops it.
-    const isEnd = isTimed && key.space !== SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
+    const isEnd =
+      isTimed && key.space !== KEY_SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
     this.#index(put, key, entry, isEnd);
-    if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
+    if (key.space === KEY_SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
     this.#options.fresh?.(put, isLocal);
     this.#options.taken?.(entry, isLocal);
     this.#reportChange(key, isEnd ? (isTimed ? 'expire' : 'delete') : 'set', put, previous, entry.writer, isLocal);
@@ -441,7 +442,7 @@ export class MapStore implements ReconcileStore {
     if (isEnd) this.stats.expired++;
     // Drop an expired horizon (a bookkeeping record of TombstoneCollector) without leaving a tombstone. Otherwise
     // collecting tombstones would create new ones for ever.
-    if (key.space === SPACE.horizon) {
+    if (key.space === KEY_SPACE.horizon) {
       this.#drop(slot);
       return;
     }
@@ -497,8 +498,8 @@ export class MapStore implements ReconcileStore {
 
   #slotsOfOwner(node: string): number[] {
     const bytes = bytesOf(node);
-    const horizon = this.table.find(recordKey(SPACE.horizon, NO_PAYLOAD, bytes));
-    return [...this.group(SPACE.own, bytes), ...(horizon < 0 ? [] : [horizon])];
+    const horizon = this.table.find(recordKey(KEY_SPACE.horizon, NO_PAYLOAD, bytes));
+    return [...this.group(KEY_SPACE.own, bytes), ...(horizon < 0 ? [] : [horizon])];
   }
 
   /**
@@ -517,7 +518,7 @@ export class MapStore implements ReconcileStore {
     stamp.observe(dormant);
     stamp.tick(0);
     const { timeMs, counter } = stamp;
-    const { writer, sequence } = this.nextWrite(SPACE.shared);
+    const { writer, sequence } = this.nextWrite(KEY_SPACE.shared);
     this.stats.awakened++;
     this.#store(
       { key, writer, sequence, timeMs, counter, kind: KIND.tombstone, value: AWAKENED },
@@ -533,7 +534,7 @@ export class MapStore implements ReconcileStore {
 
   /** True when a record of a snapshot is new here: it was neither replaced nor deleted. */
   lacks(entry: StateEntry, key: RecordKey): boolean {
-    if (key.space === SPACE.counter && this.folds.contains(entry, key)) return false;
+    if (key.space === KEY_SPACE.counter && this.folds.contains(entry, key)) return false;
     const slot = this.table.find(entry.key);
     if (slot >= 0) return replaces(entry, this.read(slot), this.limitMs);
     return !this.tombstones.isObsolete(entry) && !this.tombstones.dormants.endOf(entry);
@@ -550,7 +551,7 @@ export class MapStore implements ReconcileStore {
 
   /** Makes our own records from a snapshot belong to this process. */
   adopt(): void {
-    for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
+    for (const slot of [...this.group(KEY_SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);
       if (!this.#isValue(slot) || this.#writers.has(held.writer)) continue;
       const { payload, expiresMs } = decodeValue(held.value) as RecordValue;
@@ -576,7 +577,7 @@ export class MapStore implements ReconcileStore {
     writer: string,
     isLocal: boolean,
   ): void {
-    if (!this.#isWatched || key.space === SPACE.horizon) return;
+    if (!this.#isWatched || key.space === KEY_SPACE.horizon) return;
     // Do not report a tombstone for a value that this replica has never had, because nothing changes for the program.
     if (type !== 'set' && previous === undefined) return;
     const payload = type === 'set' ? payloadOf(this.read(slot)) : undefined;

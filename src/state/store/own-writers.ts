@@ -1,5 +1,5 @@
 import type { WriterLogView } from '../reconcile/port.ts';
-import { SPACE, type Space, writerOf } from './record.ts';
+import { KEY_SPACE, type Space, writerOf } from './record.ts';
 
 /** The writer names that a node uses in one process, with the last sequence of each. */
 export class OwnWriters {
@@ -16,7 +16,7 @@ export class OwnWriters {
 
   /** Writer name and sequence of the next write in a space. */
   next(space: Space, wallMs: number): { readonly writer: string; readonly sequence: number } {
-    const writer = writerOf(this.#node, this.#generation, space === SPACE.own || space === SPACE.horizon);
+    const writer = writerOf(this.#node, this.#generation, space === KEY_SPACE.own || space === KEY_SPACE.horizon);
     const written = this.#sequences.get(writer) ?? 0;
     const seen = this.#log.version(writer);
     if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };

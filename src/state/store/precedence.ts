@@ -1,7 +1,7 @@
 import { bytesEqual, compareBytes } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps, type Stamp } from './clock.ts';
-import { baseTimeOf, decodeValue, expiryOf, type RecordKey, SPACE } from './record.ts';
+import { baseTimeOf, decodeValue, expiryOf, KEY_SPACE, type RecordKey } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /**
@@ -53,7 +53,7 @@ export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
 /** True when two nodes have written a shared key, and the winning node had not seen the losing write. */
 export function isConflict(winner: StateEntry, loser: StateEntry, { space }: RecordKey): boolean {
   // Two deletions do not conflict.
-  if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
+  if (space !== KEY_SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
   if (winner.writer === loser.writer) return false;
   const base = decodeValue(winner.value)?.base;
   return base === undefined || compareStamps(base, loser) < 0;

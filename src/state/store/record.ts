@@ -24,8 +24,8 @@ import type { Stamp } from './clock.ts';
  * fold with the most resets wins, then the one with the latest time. It replaces all other folds and the parts that it
  * contains.
  */
-export const SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horizon: 6 } as const;
-export type Space = (typeof SPACE)[keyof typeof SPACE];
+export const KEY_SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horizon: 6 } as const;
+export type Space = (typeof KEY_SPACE)[keyof typeof KEY_SPACE];
 
 const LENGTH_BYTES = 2;
 const GROUP_AT = 1 + LENGTH_BYTES;
@@ -48,11 +48,11 @@ export class RecordKey {
 
   /** The key's group: the name of its owner, or of its counter, set or register. Empty for a shared key. */
   get group(): Uint8Array {
-    return this.space === SPACE.shared ? EMPTY : this.bytes.subarray(GROUP_AT, this.restAt);
+    return this.space === KEY_SPACE.shared ? EMPTY : this.bytes.subarray(GROUP_AT, this.restAt);
   }
 
   get groupText(): string {
-    return this.space === SPACE.shared ? '' : recurringText(this.bytes, GROUP_AT, this.restAt);
+    return this.space === KEY_SPACE.shared ? '' : recurringText(this.bytes, GROUP_AT, this.restAt);
   }
 
   /** A string that identifies this key's space and group, for use as a Map key. */
@@ -71,15 +71,15 @@ export class RecordKey {
 }
 
 export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Uint8Array {
-  if (space === SPACE.shared) return concatBytes([Uint8Array.of(space), rest]);
+  if (space === KEY_SPACE.shared) return concatBytes([Uint8Array.of(space), rest]);
   return concatBytes([Uint8Array.of(space, group.length & 255, group.length >>> 8), group, rest]);
 }
 
 /** Parses a record's key. Returns undefined when it is not a valid key of a map. */
 export function parseKey(key: Uint8Array): RecordKey | undefined {
   const space = key[0] as Space;
-  if (space === SPACE.shared) return new RecordKey(key, 1);
-  if (space > SPACE.horizon || key.length < GROUP_AT) return undefined;
+  if (space === KEY_SPACE.shared) return new RecordKey(key, 1);
+  if (space > KEY_SPACE.horizon || key.length < GROUP_AT) return undefined;
   const restAt = GROUP_AT + ((key[1] as number) | ((key[2] as number) << 8));
   return restAt > key.length ? undefined : new RecordKey(key, restAt);
 }
@@ -149,18 +149,18 @@ export function parseElement(rest: Uint8Array): { readonly element: Uint8Array; 
 export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): boolean {
   const isOwn = writer.endsWith('!');
   switch (key.space) {
-    case SPACE.shared:
+    case KEY_SPACE.shared:
       return !isOwn && key.hasRest;
-    case SPACE.own:
+    case KEY_SPACE.own:
       return isOwn && key.hasRest && key.groupText === nodeOf(writer);
-    case SPACE.horizon:
+    case KEY_SPACE.horizon:
       return isOwn && textOf(key.rest) === nodeOf(writer);
-    case SPACE.counter:
+    case KEY_SPACE.counter:
       // Compare only the nodes, not the whole writer names. A node that has a new writer name may have to rewrite the
       // part that it wrote under its old one.
       return !isOwn && nodeOf(textOf(key.rest)) === nodeOf(writer);
     default: {
-      const tag = key.space === SPACE.set ? parseElement(key.rest)?.tag : key.rest;
+      const tag = key.space === KEY_SPACE.set ? parseElement(key.rest)?.tag : key.rest;
       return !isOwn && tag !== undefined && (isTombstone || dotOf(tag).writer === writer);
     }
   }

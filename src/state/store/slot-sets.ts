@@ -1,6 +1,6 @@
 import { latin1 } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
-import { expiryOf, groupKey, parseElement, type RecordKey, SPACE, type Space } from './record.ts';
+import { expiryOf, groupKey, KEY_SPACE, parseElement, type RecordKey, type Space } from './record.ts';
 
 /** Expiry times are grouped by second. */
 const SECOND_MS = 1000;
@@ -70,7 +70,7 @@ export class SlotSets {
 
   /** Adds a record that was stored in a slot. `hasEnded`: it is a tombstone, or has expired. */
   add(slot: number, key: RecordKey, { timeMs, value }: StateEntry, hasEnded: boolean): void {
-    if (key.space !== SPACE.shared) this.#groups.add(key.groupId, slot);
+    if (key.space !== KEY_SPACE.shared) this.#groups.add(key.groupId, slot);
     if (hasEnded) this.#ended.set(slot, Math.max(timeMs, expiryOf(value)));
     else if (hasVersions(key)) this.#versions.add(versionsId(key), slot);
     if (!hasEnded && expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
@@ -78,7 +78,7 @@ export class SlotSets {
 
   /** Call this before the record in a slot is removed or replaced. */
   remove(slot: number, key: RecordKey, { value }: StateEntry): void {
-    if (key.space !== SPACE.shared) this.#groups.remove(key.groupId, slot);
+    if (key.space !== KEY_SPACE.shared) this.#groups.remove(key.groupId, slot);
     if (this.#ended.delete(slot)) return;
     if (hasVersions(key)) this.#versions.remove(versionsId(key), slot);
     if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
@@ -105,11 +105,11 @@ export class SlotSets {
 }
 
 function hasVersions({ space }: RecordKey): boolean {
-  return space === SPACE.set || space === SPACE.register;
+  return space === KEY_SPACE.set || space === KEY_SPACE.register;
 }
 
 function versionsId({ space, groupId, rest }: RecordKey): string {
-  const element = space === SPACE.set ? parseElement(rest)?.element : undefined;
+  const element = space === KEY_SPACE.set ? parseElement(rest)?.element : undefined;
   return groupId + (element ? latin1(element) : '');
 }
 

@@ -8,7 +8,7 @@ import { checkCapacity, checkValue } from './limits.ts';
 import type { MapStore } from './map-store.ts';
 import { hasEnded } from './precedence.ts';
 import { readPurged, writePurged } from './purged-tombstones.ts';
-import { decodeValue, parseKey, SPACE } from './record.ts';
+import { decodeValue, KEY_SPACE, parseKey } from './record.ts';
 import { MAGIC, newerVersionProblem } from './snapshot-version.ts';
 import type { Dormant } from './store-types.ts';
 
@@ -125,9 +125,9 @@ function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
   const owned = new Map<string, number>();
   for (const entry of entries) {
     const key = parseKey(entry.key);
-    if (!key || hasEnded(entry, wallMs) || key.space === SPACE.horizon) continue;
+    if (!key || hasEnded(entry, wallMs) || key.space === KEY_SPACE.horizon) continue;
     checkValue(store.limits, decodeValue(entry.value)?.payload.length ?? 0);
-    if (key.space === SPACE.own) {
+    if (key.space === KEY_SPACE.own) {
       const count = (owned.get(latin1(key.group)) ?? 0) + 1;
       owned.set(latin1(key.group), count);
       size.ownRecords = Math.max(size.ownRecords, count);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { BlockingQueries } from '../../../src/agent/api/blocking.ts';
-import { Caller } from '../../../src/agent/http/caller.ts';
+import { HttpCaller } from '../../../src/agent/http/caller.ts';
 import type { HttpResponse } from '../../../src/agent/http/port.ts';
 import { TestClock } from '../view/stubs.ts';
 
@@ -8,7 +8,7 @@ let clock: TestClock;
 let queries: BlockingQueries;
 let value: string;
 
-const ask = (query: string, topic = 'a', caller = new Caller()): Promise<HttpResponse> =>
+const ask = (query: string, topic = 'a', caller = new HttpCaller()): Promise<HttpResponse> =>
   queries.answer({ query: new URLSearchParams(query), caller }, { subject: topic, read: () => `${topic} ${value}` });
 const textOf = ({ body }: HttpResponse): string => String(body);
 const indexOf = ({ headers }: HttpResponse): string => headers?.['x-consul-index'] as string;
@@ -46,7 +46,8 @@ describe('blocking queries', () => {
     for (const [subject, isPrefix] of Object.entries(wanted)) {
       const get = (target, field) => touched.add(subject) && target[field];
       const query = new Proxy({ subject, isPrefix, read: () => value }, { get });
-      const send = (text: string) => queries.answer({ query: new URLSearchParams(text), caller: new Caller() }, query);
+      const send = (text: string) =>
+        queries.answer({ query: new URLSearchParams(text), caller: new HttpCaller() }, query);
       void send(`index=${indexOf(await send(''))}`);
     }
     touched.clear();
@@ -90,13 +91,13 @@ describe('blocking queries', () => {
         return value;
       },
     };
-    const wait = (known: string, caller = new Caller()): Promise<HttpResponse> =>
+    const wait = (known: string, caller = new HttpCaller()): Promise<HttpResponse> =>
       queries.answer({ query: new URLSearchParams(`index=${known}`), caller }, question);
     const known = indexOf(await wait(''));
     const timers = clock.timers;
     const many = Array.from({ length: 10_000 }, () => wait(known));
     expect(clock.timers).toBe(timers + 1);
-    const gone = new Caller();
+    const gone = new HttpCaller();
     const one = wait(known, gone);
     gone.leave();
     expect(indexOf(await one)).toBe(known);
@@ -111,7 +112,7 @@ describe('blocking queries', () => {
     let looks = 0;
     const read = (): number => ++looks;
     const question = { subject: 'service/web', read };
-    const caller = new Caller();
+    const caller = new HttpCaller();
     const first = await queries.answer({ query: new URLSearchParams(), caller }, question);
     const next = queries.answer({ query: new URLSearchParams(`index=${indexOf(first)}`), caller }, question);
     for (const other of ['service/db', 'service/web2', 'node/web', 'kv/service/web']) queries.notice(other);
@@ -123,7 +124,7 @@ describe('blocking queries', () => {
   });
 
   test('a question about all that begins alike is looked at when any of it changes', async () => {
-    const caller = new Caller();
+    const caller = new HttpCaller();
     let entries = 1;
     const question = { subject: 'kv/app/', isPrefix: true, read: () => entries };
     const first = await queries.answer({ query: new URLSearchParams(), caller }, question);

@@ -1,5 +1,5 @@
 import { type Answer, decode, encode, type RecordType } from 'dns-packet';
-import type { Responder } from '../../../src/agent/dns/responder.ts';
+import type { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import type { Registry } from '../../../src/index.ts';
 
 /** The types of the package lack ANY. */
@@ -37,7 +37,7 @@ export interface Heard {
 }
 
 /** Asks a responder, and reads its answer with a decoder that is not ours. */
-export function ask(responder: Responder, name: string, type: AskedType = 'A', options: AskOptions = {}): Heard {
+export function ask(responder: DnsResponder, name: string, type: AskedType = 'A', options: AskOptions = {}): Heard {
   const answer = responder.answer(question(name, type, options), options.isStream ?? false, options.room);
   if (!answer) throw new Error(`no answer to ${name} ${type}`);
   return read(answer);

@@ -1,7 +1,7 @@
 // Questions and answers as bytes, about a simulated cluster. A decoder of others reads the answers.
 import { describe, expect, it } from 'vitest';
 import { Names } from '../../../src/agent/dns/names.ts';
-import { Responder } from '../../../src/agent/dns/responder.ts';
+import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import type { Registration } from '../../../src/index.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 import { zonedCluster } from '../../helpers/zones.ts';
@@ -25,7 +25,7 @@ async function start(instances = 1) {
   const clock = { now: () => (nowMs += 1000) };
   const catalog = catalogOf(registry);
   const names = new Names(cluster, catalog, clock);
-  const responder = new Responder(names, { domains: ['hearsay', 'consul'], ttl: 7, server: '127.0.0.1' });
+  const responder = new DnsResponder(names, { domains: ['hearsay', 'consul'], ttl: 7, server: '127.0.0.1' });
   return { sim, cluster, registry, own, responder };
 }
 
@@ -141,7 +141,7 @@ describe('DNS for services', () => {
   it('an agent that does not know its cluster yet says of no name that it does not exist', async () => {
     const { cluster } = await unchanged;
     const names = new Names(cluster, { registry: undefined, spellingsOf: () => [] }, { now: () => 0 });
-    const responder = new Responder(names, { domains: ['hearsay'], ttl: 7, server: '127.0.0.1' });
+    const responder = new DnsResponder(names, { domains: ['hearsay'], ttl: 7, server: '127.0.0.1' });
     for (const name of ['web.service.hearsay', 'web-9.node.hearsay', '9.0.0.10.in-addr.arpa'])
       expect(ask(responder, name)).toMatchObject({ result: 'SERVFAIL', authority: [] });
   });
@@ -161,7 +161,7 @@ describe('DNS for services', () => {
     await sim.untilAsync(() => registry.instances('web').length === 2, 20_000);
     let nowMs = 0;
     const names = new Names(sim.cluster('paris-0'), catalogOf(registry), { now: () => (nowMs += 1000) });
-    const responder = new Responder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
+    const responder = new DnsResponder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
     const membersOf = (name: string): string[] =>
       ask(responder, name, 'SRV').found.map((text) => text.split(' ').at(-1) as string);
     expect(membersOf('web.service.hearsay')).toEqual(['paris-1.node.hearsay']);
@@ -236,7 +236,7 @@ describe("DNS in Consul's domain", () => {
     const { cluster, registry } = await start();
     await registry.announce({ name: 'db', id: 'db', host: '192.0.2.9', port: 1 }, 'passing');
     const names = new Names(cluster, catalogOf(registry), { now: () => 0 });
-    const responder = new Responder(names, { domains: ['consul', 'hearsay'], ttl: 0, server: '127.0.0.1' });
+    const responder = new DnsResponder(names, { domains: ['consul', 'hearsay'], ttl: 0, server: '127.0.0.1' });
     const found = (name: string, type: 'SRV' | 'PTR' | 'A') =>
       ask(responder, name, type).found.map((one) => one.split(' ').at(-1));
     expect(found('db.service.consul', 'SRV')).toEqual(['c0000209.addr.dc1.consul']);

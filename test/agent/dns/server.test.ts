@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { Names } from '../../../src/agent/dns/names.ts';
-import { Responder } from '../../../src/agent/dns/responder.ts';
+import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import { type Answer, DnsServer } from '../../../src/agent/dns/server.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 import { catalogOf, question, read } from './ask.ts';
@@ -27,7 +27,7 @@ async function start(instances = 1): Promise<DnsServer> {
   const registry = cluster.registry();
   for (let i = 0; i < instances; i++) await registry.register({ name: 'web', port: 8000 + i });
   const names = new Names(cluster, catalogOf(registry), { now: () => performance.now() });
-  const responder = new Responder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
+  const responder = new DnsResponder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
   answers = 0;
   let noteAnswer: () => void;
   firstAnswer = new Promise((resolve) => {

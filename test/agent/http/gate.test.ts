@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { HttpError } from '../../../src/agent/http/answers.ts';
-import { type Access, Gate, type RequestHead } from '../../../src/agent/http/gate.ts';
+import { type Access, HttpGate, type RequestHead } from '../../../src/agent/http/gate.ts';
 import type { Route } from '../../../src/agent/http/port.ts';
 
 const TOKEN = 'a-token-of-some-length';
@@ -10,7 +10,7 @@ const REMOTE = { remote: '192.0.2.7', headers: { host: '192.0.2.1:7380' } };
 
 /** 'allowed', or the status and text of the refusal. */
 function outcome(access: Route['access'], head: Partial<RequestHead>, settings: Access = { tokens: [TOKEN] }): string {
-  const gate = new Gate(settings);
+  const gate = new HttpGate(settings);
   const whole: RequestHead = { method: 'GET', target: '/', headers: {}, isLocalSocket: false, remote: '', ...head };
   try {
     gate.check(whole, gate.originOf(whole), access);
@@ -90,7 +90,7 @@ describe('who may ask the agent what', () => {
   });
 
   test('two tokens are valid while clients change from one to the other', () => {
-    const gate = new Gate({ tokens: [TOKEN, 'the-next-token'] });
+    const gate = new HttpGate({ tokens: [TOKEN, 'the-next-token'] });
     const head = { method: 'GET', target: '/', isLocalSocket: false, remote: '192.0.2.7' };
     const check = (token: string) => () =>
       gate.check({ ...head, headers: { authorization: `Bearer ${token}` } }, 'network', 'read');

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Replicator } from '../../../src/state/replicator.ts';
-import { recordKey, SPACE } from '../../../src/state/store/record.ts';
+import { KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 
 it('a map asks for a tick each second only while a value can expire', () => {
@@ -35,7 +35,7 @@ it('a checksum of tombstones that has expired here is not taken from a member wh
   const open = (node, wallMs) =>
     new Replicator({ node, now: () => 0, wallMs: () => wallMs, seed: 1, wake() {} }).open('m');
   const [behind, ahead] = [open('a', 1000), open('b', 1300)];
-  const key = recordKey(SPACE.horizon, new Uint8Array(0), bytesOf('a'));
+  const key = recordKey(KEY_SPACE.horizon, new Uint8Array(0), bytesOf('a'));
   behind.store.overwrite(key, Uint8Array.of(1), 1200);
   expect(ahead.store.apply(0, [behind.record(key)], [])).toMatchObject({ applied: 0, stale: 1 });
 });

@@ -6,7 +6,7 @@ import type { Simulation } from '../../../src/sim/index.ts';
 import { StateHash } from '../../../src/state/reconcile/hashes.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
 import type { MapStore } from '../../../src/state/store/map-store.ts';
-import { encodeValue, recordKey, SPACE, type Space, tagOf, writerOf } from '../../../src/state/store/record.ts';
+import { encodeValue, KEY_SPACE, recordKey, type Space, tagOf, writerOf } from '../../../src/state/store/record.ts';
 import { KIND } from '../../../src/state/store/record-table.ts';
 import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
 import { type MapCluster, mapCluster, text, untilSame } from './simulated.ts';
@@ -87,7 +87,7 @@ describe('lies about the writes of another member', () => {
     for (const writer of writersOf(liar)) {
       const isOwn = writer.endsWith('!');
       for (let i = 3; i < 40; i++)
-        forge(liar, isOwn ? SPACE.own : SPACE.shared, isOwn ? bytesOf('n2') : NO_GROUP, `fake${i}`, writer, i);
+        forge(liar, isOwn ? KEY_SPACE.own : KEY_SPACE.shared, isOwn ? bytesOf('n2') : NO_GROUP, `fake${i}`, writer, i);
     }
     simulation.run(5000);
     for (const map of maps) for (const key of [...map.keys({ prefix: 'fake' })]) map.delete(key);
@@ -100,9 +100,9 @@ describe('entries that only their owner may write', () => {
   it('an entry that only its owner may write keeps its value when another member forges a write', () => {
     const { simulation, maps, liar } = withLiar();
     const [shared, own] = writersOf(liar).sort((a, b) => a.length - b.length) as [string, string];
-    forge(liar, SPACE.own, bytesOf('n2'), 'web', own, 50);
-    forge(liar, SPACE.own, bytesOf('n2'), 'added', writerOf('n2', 1, true), 1);
-    forge(liar, SPACE.counter, bytesOf('hits'), shared, shared, 51);
+    forge(liar, KEY_SPACE.own, bytesOf('n2'), 'web', own, 50);
+    forge(liar, KEY_SPACE.own, bytesOf('n2'), 'added', writerOf('n2', 1, true), 1);
+    forge(liar, KEY_SPACE.counter, bytesOf('hits'), shared, shared, 51);
     expect(text(maps[0]?.of('n2').get('web'))).toBe('forged');
     simulation.run(10_000);
     untilSame(simulation, maps, 30_000);
@@ -120,7 +120,7 @@ describe('a register', () => {
     const [map] = maps as [ReplicatedMap];
     for (let i = 0; i < 40_000; i++) {
       const writer = writerOf(`x${i}`, 1, false);
-      forge(map.store, SPACE.register, bytesOf('r'), textOf(tagOf(writer, 1)), writer, 1, '\0value');
+      forge(map.store, KEY_SPACE.register, bytesOf('r'), textOf(tagOf(writer, 1)), writer, 1, '\0value');
     }
     expect(map.register('r').values()).toHaveLength(40_000);
   });

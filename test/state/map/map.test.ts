@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StateEntry } from '../../../src/state/reconcile/port.ts';
 import type { MapChange, MapConflict } from '../../../src/state/replicated-map.ts';
-import { copyEntry, recordKey, SPACE } from '../../../src/state/store/record.ts';
+import { copyEntry, KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
 import type { HearsayError } from '../../../src/util/errors.ts';
 import { mapCluster, text, untilSame } from './simulated.ts';
@@ -362,7 +362,7 @@ describe('deletion marks', () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000, retentionMs: 5000 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
-    const old = copyEntry(maps[1]?.record(recordKey(SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry);
+    const old = copyEntry(maps[1]?.record(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry);
     maps[2]?.delete('k');
     simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 120_000);
     simulation.run(60_000);
@@ -398,7 +398,7 @@ describe('deletion marks', () => {
 
   it('a full map that refuses a newer write of a deleted key keeps the dormant tombstone', () => {
     const { simulation, maps } = mapCluster(2, { certificateIntervalMs: 2000, limits: { records: 4 } });
-    const keyOf = (key: string) => recordKey(SPACE.shared, new Uint8Array(0), bytesOf(key));
+    const keyOf = (key: string) => recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf(key));
     maps[1]?.set('k', 'v');
     const old = copyEntry(maps[1]?.record(keyOf('k')) as StateEntry);
     maps[1]?.delete('k');
@@ -415,8 +415,10 @@ describe('deletion marks', () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000 });
     maps[1]?.set('k', 'v');
     untilSame(simulation, maps);
-    const write = copyEntry(maps[1]?.record(recordKey(SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry);
-    const key = recordKey(SPACE.counter, bytesOf('hits'), bytesOf(write.writer));
+    const write = copyEntry(
+      maps[1]?.record(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry,
+    );
+    const key = recordKey(KEY_SPACE.counter, bytesOf('hits'), bytesOf(write.writer));
     for (const sequence of [1000, 2000]) {
       maps[2]?.store.apply(0, [{ ...write, key, sequence }], []);
       simulation.run(1000);

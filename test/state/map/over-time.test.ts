@@ -1,12 +1,12 @@
 // Limits, expiry and ownership of maps that are used for a long time.
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
-import { copyEntry, decodeValue, encodeValue, recordKey, SPACE } from '../../../src/state/store/record.ts';
+import { copyEntry, decodeValue, encodeValue, KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
 import { joined } from '../../helpers/simulations.ts';
 import { mapCluster, text, untilSame } from './simulated.ts';
 
-const sharedKey = (key) => recordKey(SPACE.shared, new Uint8Array(0), bytesOf(key));
+const sharedKey = (key) => recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf(key));
 
 function fill(write) {
   let count = 0;
@@ -101,7 +101,7 @@ describe('a map at its limits', () => {
       next.register('r').set(`v${i}`);
       map.restore(concatBytes([...next.snapshot()]));
     }
-    const [slot] = map.store.versions(SPACE.register, bytesOf('r'));
+    const [slot] = map.store.versions(KEY_SPACE.register, bytesOf('r'));
     expect(map.register('r').texts()).toEqual(['v59']);
     expect(map.store.read(slot).value.length).toBeLessThan(400);
   });

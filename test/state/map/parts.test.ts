@@ -9,13 +9,13 @@ import {
   decodeValue,
   dotOf,
   encodeValue,
+  KEY_SPACE,
   mayWrite,
   nodeOf,
   parseElement,
   parseKey,
   type RecordKey,
   recordKey,
-  SPACE,
   tagOf,
   writerOf,
 } from '../../../src/state/store/record.ts';
@@ -29,8 +29,8 @@ import { mapCluster, untilSame } from './simulated.ts';
 describe('the ends of values', () => {
   it('end times of replaced values use no memory', () => {
     const sets = new SlotSets();
-    const key = parseKey(recordKey(SPACE.shared, new Uint8Array(0), bytesOf('k'))) as RecordKey;
-    const record = { key: recordKey(SPACE.shared, new Uint8Array(0), bytesOf('k')), writer: 'a#1', sequence: 1 };
+    const key = parseKey(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k'))) as RecordKey;
+    const record = { key: recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k')), writer: 'a#1', sequence: 1 };
     for (let second = 1; second <= 1000; second++) {
       const value = encodeValue({ expiresMs: second * 1000, base: { timeMs: 0, counter: 0 }, payload: bytesOf('v') });
       const entry = { ...record, timeMs: 1, counter: 0, kind: KIND.value, value };
@@ -126,8 +126,8 @@ describe('keys and values', () => {
   });
 
   it('an entry can be written only by those who may', () => {
-    const own = parseKey(recordKey(SPACE.own, bytesOf('a'), bytesOf('k')));
-    const part = parseKey(recordKey(SPACE.counter, bytesOf('c'), bytesOf('a#1')));
+    const own = parseKey(recordKey(KEY_SPACE.own, bytesOf('a'), bytesOf('k')));
+    const part = parseKey(recordKey(KEY_SPACE.counter, bytesOf('c'), bytesOf('a#1')));
     if (!own || !part) throw new Error('no keys');
     expect(mayWrite(own, 'a#1!', false)).toBe(true);
     expect(mayWrite(own, 'a#1', false)).toBe(false);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { RecordRumors, readRumors } from '../../../src/state/replication/rumors.ts';
 import { checkLimits } from '../../../src/state/store/limits.ts';
 import { MapStore } from '../../../src/state/store/map-store.ts';
-import { recordKey, SPACE } from '../../../src/state/store/record.ts';
+import { KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { RecordTable } from '../../../src/state/store/record-table.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 import { mapCluster, untilSame } from './simulated.ts';
@@ -15,7 +15,7 @@ function rumorsOf(count: number): RecordRumors {
   const options = { node: 'n', generation: 1, wallMs: () => 1, hashKey, driftMaxMs: 0, dormantMax: 0 };
   const store = new MapStore({ ...options, limits: checkLimits() });
   for (let i = 0; i < count; i++)
-    store.write(recordKey(SPACE.shared, new Uint8Array(0), bytesOf(`k${i}`)), new Uint8Array(400));
+    store.write(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf(`k${i}`)), new Uint8Array(400));
   return new RecordRumors(store);
 }
 

@@ -1,5 +1,5 @@
 /** Counts the events of the current period and the one before it, without a timer. */
-export class RecentCount {
+export class RateCounter {
   readonly #periodMs: number;
   #beganMs = 0;
   #current = 0;
