@@ -10,11 +10,12 @@ import { newestChange } from './newest.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-/** The commit that settled the wire, the releases without links and without actors, and the last release. */
+/** The commit that settled the wire, the releases without links and without actors, and the last two releases. */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
 const PREVIOUS = '8f92703';
 const RELEASED = '628c7aa1';
+const LATEST = 'a49107c7';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -46,6 +47,7 @@ const SUITES = {
       EARLIER: buildVersion(EARLIER),
       PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
+      LATEST: buildVersion(LATEST),
     }),
   },
   settled: { isLong: true, prepare: () => ({ SETTLED: buildVersion(SETTLED) }) },

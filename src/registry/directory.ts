@@ -1,3 +1,4 @@
+import { assert } from '../util/assert.ts';
 import { type Address, socketHost } from '../util/address.ts';
 import { STATUS, type Status } from '../wire/constants.ts';
 import { InstanceList } from './instance-list.ts';
@@ -254,6 +255,7 @@ export class Directory {
     const { owner, service } = entry;
     owner.entries = owner.entries.filter((other) => other !== entry);
     entry.record = undefined;
+    assert(service.size > 0, 'an instance is removed once');
     if (--service.size === 0) {
       this.#services.delete(service.name);
       this.#spellings = undefined;

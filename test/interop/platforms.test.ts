@@ -55,7 +55,7 @@ beforeAll(async () => {
   execFileSync('tar', ['xzf', join(folder, tarball), '--strip-components=1', '-C', installed]);
   writeFileSync(join(folder, 'package.json'), '{ "dependencies": { "hearsay": "*" } }');
   for (const [file, text] of Object.entries(programsOf('README.md'))) writeFileSync(join(folder, file), text);
-  copyFileSync(join(ROOT, 'test/interop/tools/keys.mjs'), join(folder, 'keys.mjs'));
+  for (const file of ['keys.mjs', 'publish.mjs']) copyFileSync(join(ROOT, 'test/interop/tools', file), join(folder, file));
   // Wine 8 lacks the socket option TCP_KEEPALIVE, without which Node's own fetch() cannot connect.
   writeFileSync(join(folder, 'wine.cjs'), "require('node:net').Socket.prototype.setKeepAlive = () => {};");
   // The server would otherwise end and start again between programs. Node refuses Windows 7, which is the default.
@@ -75,6 +75,10 @@ describe.each(Object.entries(TARGETS))('%s', (_, { command, addon, forFetch = []
       0,
       [expect.stringMatching(`^native: .*${addon}\\.node`), '24: works', '32: works', '16: works', ''],
     ]);
+  });
+
+  test('publishes to a member and a leaf', SLOW, async () => {
+    expect(await node('publish.mjs').ended).toEqual({ code: 0, output: 'whole whole\n' });
   });
 
   test("the README's members find each other, and see a crash", SLOW, async () => {

@@ -1,4 +1,4 @@
-// Batches, links and leases beside a member of the last release.
+// Batches, links and leases beside a member of the last two releases.
 import { Cluster } from 'hearsay';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
@@ -7,8 +7,8 @@ import { bench, importRelease } from './harness.ts';
 const { cleanup } = bench();
 const POLL = { timeout: 30_000 };
 
-it('bursts, calls, a shared quorum and a key rotation work between the last release and this one', async () => {
-  const released = await importRelease('INTEROP_RELEASED');
+it.each(['INTEROP_RELEASED', 'INTEROP_LATEST'])('bursts, calls, a shared quorum and a key rotation work beside %s', async (release) => {
+  const released = await importRelease(release);
   const options = { bind: '127.0.0.1:0', profile: 'lan', keys: [new Uint8Array(32).fill(1)] } as const;
   const old: Cluster = await released.Cluster.start({ ...options, name: 'old' });
   const a = await Cluster.start({ ...options, name: 'a', seeds: [old.self.address] });

@@ -1,4 +1,4 @@
-// Topics in a cluster that still has members of release 2382bf0.
+// Topics in a cluster that still has members of older releases.
 import { Cluster } from 'hearsay';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
@@ -28,4 +28,23 @@ it('members of release 2382bf0 see nothing of topics, and go on receiving plain 
     await expect(first.send('old', 'x', { topic, reliable })).rejects.toMatchObject({ code: 'ERR_TOPIC_UNSUPPORTED' });
   await first.broadcast('plain', { order: 'sender' });
   await expect.poll(() => [seenByOld, seenByLast], POLL).toEqual([['plain'], [10, 5000, 100_000]]);
+});
+
+it('the last release gets what is published, and 2382bf0 is left alone', async () => {
+  const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
+  await using first = await Cluster.start({ ...options, name: 'first' });
+  const start = async (release: string, name: string): Promise<Cluster> =>
+    (await importRelease(release)).Cluster.start({ ...options, name, seeds: [first.self.address] });
+  await using oldest = await start('INTEROP_EARLIER', 'oldest');
+  await using old = await start('INTEROP_LATEST', 'old');
+  await expect.poll(() => first.members().length, POLL).toBe(3);
+  const heard: string[] = [];
+  oldest.on('message', () => heard.push('at the oldest'));
+  old.subscribe('t', ({ data }) => heard.push(textOf(data)));
+  first.subscribe('other', () => {});
+  await first.subscribed();
+  const texts = Array.from({ length: 2000 }, (_, i) => `${i}`.padEnd(i % 500 ? 10 : 200_000));
+  for (const text of texts) await first.publish('t', text);
+  await expect.poll(() => heard.length, POLL).toBe(texts.length);
+  expect(heard.toSorted()).toEqual(texts.toSorted());
 });

@@ -79,10 +79,12 @@ class MessageTrial {
     for (const name of this.#names) this.#start(name);
     await this.#work(1000);
     for (let i = 0; i < EPISODES; i++) {
+      // A zone counts as lost only after several seconds, which few random episodes reach.
+      const losesZone = i === 0 && this.#hasZones && this.#random.below(4) === 0;
       const [fault, victim, ms] = [
-        this.#pick(FAULTS),
+        losesZone ? 'zone' : this.#pick(FAULTS),
         this.#pick(this.#names),
-        200 + this.#random.below(this.#pick([2000, 14_000])),
+        losesZone ? 10_000 : 200 + this.#random.below(this.#pick([2000, 14_000])),
       ];
       this.episodes.push(`at ${Math.round(simulation.nowMs)} ms: ${fault} of ${victim} for ${ms} ms`);
       await this.#disturb(fault, victim, ms);
