@@ -10,7 +10,7 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from './children.ts';
 
 const PRESENT = fileURLToPath(new URL('../..', import.meta.url));
-const { INTEROP_EARLIER: EARLIER = '', INTEROP_PREVIOUS: PREVIOUS = '', INTEROP_RELEASED: RELEASED = '' } = process.env;
+const { INTEROP_EARLIER: EARLIER = '', INTEROP_PREVIOUS: PREVIOUS = '', INTEROP_RELEASED: RELEASED = '', INTEROP_LATEST: LATEST = '' } = process.env;
 const PROGRAM = fileURLToPath(new URL('upgrade/loaded-member.mjs', import.meta.url));
 const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */
@@ -188,7 +188,7 @@ it('an upgrade from the last three releases under load loses no member, write, i
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  const versions = [RELEASED, RELEASED, PREVIOUS, EARLIER, EARLIER];
+  const versions = [LATEST, RELEASED, PREVIOUS, EARLIER, EARLIER];
   for (const [i, member] of all.entries()) await member.start(versions[i] as string, seedsOf(all.slice(0, i)));
   await untilWhole();
   for (const member of all) {
