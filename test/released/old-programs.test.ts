@@ -1,9 +1,6 @@
 // Programs that were written against 83dd618, for behaviour that its names alone do not show.
 import { BoundsChecker, Simulation } from 'hearsay/sim';
 import { expect, it } from 'vitest';
-import type { Bridge } from '../../src/cluster/bridge/bridge.ts';
-import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
-import { driveMaps } from '../../src/cluster/features/map-port.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 
 function pair(): Simulation {
@@ -101,17 +98,12 @@ it('synced() does not wait for an old member, which is no peer', async () => {
 });
 
 // Guarantee release-4
-it('an old member that cannot share maps causes one warning', () => {
+it('an old member that cannot share maps causes one warning', async () => {
   const warnings: string[] = [];
-  const link = { hello: { backend: { name: 'js' } } } as unknown as Bridge;
-  const driver = driveMaps(
-    'a',
-    systemClock(true),
-    () => link,
-    (code, _, message) => warnings.push(`${code} ${message}`),
-  );
-  // The engine's report that a member has no layer for maps.
-  for (let i = 0; i < 3; i++) driver.receive('old', Uint8Array.of(0, 0));
-  driver.stop();
+  const sim = withOldMember();
+  const warn = ({ code }, message) => warnings.push(`${code} ${message}`);
+  sim.node('n0').logger = { debug() {}, info() {}, warn, error() {} };
+  for (const name of ['a', 'b', 'c']) sim.cluster('n0').map(name).set('k', 'v');
+  await sim.runAsync(10_000);
   expect(warnings).toEqual([expect.stringMatching(/^HEARSAY_OLD_MEMBER "old" runs a version/)]);
 });
