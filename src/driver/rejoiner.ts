@@ -51,6 +51,7 @@ export class Rejoiner {
    * declared others dead.
    */
   #refutations = 0;
+  #refutedMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(port: RejoinPort, seeds?: Seeds) {
@@ -120,9 +121,14 @@ export class Rejoiner {
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
       const { refutations } = engine.stats;
-      if (refutations > this.#refutations) this.#absentSinceMs = Math.min(this.#absentSinceMs, clock.now());
+      if (refutations > this.#refutations) {
+        this.#refutedMs = clock.now();
+        this.#absentSinceMs = Math.min(this.#absentSinceMs, clock.now());
+      }
       this.#refutations = refutations;
-      const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS, prng, engine.aliveCount);
+      // After our own absence, we may be the only one that lists these members as failed.
+      const seekers = clock.now() - this.#refutedMs < QUICK_MS * QUICK_ROUNDS ? 1 : engine.aliveCount;
+      const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS, prng, seekers);
       this.#absentSinceMs = Number.POSITIVE_INFINITY;
       this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });

@@ -8,7 +8,7 @@ import { PacketPool } from './packet-pool.ts';
 /** A node or a leaf. */
 export type Station = Pick<SimNode, 'name' | 'address' | 'traffic' | 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'> & {
   readonly cpu?: Processor | undefined;
-  readonly socket?: SimNode['socket'];
+  readonly socket?: { readonly packetsMax: number; unread: number } | undefined;
   readonly driver: Pick<SimNode['driver'], 'addPacket' | 'handlePackets'>;
 };
 
