@@ -46,6 +46,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #hasOverflowed = false;
   /** True when the member has subscribed since this link was dialled, so that SIGNAL.none is outdated. */
   #hasSubscribed = false;
+  /** True once this link may have carried a message. A key rotation can end it before that. */
+  #hasRouted = false;
   #failures = 0;
   #firstDialMs = 0;
   /** Cancels the deadline of a dial, or the pause before the next. */
@@ -135,7 +137,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     const { port } = this.#host;
     const hasNoTopics = why === TAKES_NO_LINKS;
     const isUnreachable = this.mode === 'unknown' && port.clock.now() - this.#firstDialMs >= UNREACHABLE_MS;
-    if (this.mode !== 'unknown') {
+    if (this.#hasRouted) {
       this.#firstDialMs = port.clock.now();
       this.lose();
     } else if (hasNoTopics) {
@@ -218,6 +220,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   /** Keeps those of the waiting messages to which the member subscribes. */
   #route(): void {
     this.mode = 'routed';
+    this.#hasRouted = true;
     this.#failures = 0;
     for (const chunk of this.takeAll()) {
       const all = [...messagesOf(chunk)];
@@ -237,6 +240,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #closeLink(mode: Mode, pauseMs = 0): void {
     this.link?.close();
     this.link = undefined;
+    this.#hasRouted = false;
     this.mode = mode;
     for (const known of [this.#topics, this.#prefixes]) {
       for (const topic of known) this.#host.routes.delete(topic, known === this.#prefixes, this);

@@ -5,7 +5,7 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { range } from './scene.ts';
 
 // Guarantee topic-1
-it.each(sweep([2, 19, 22], range(100)))(
+it.each(sweep([2, 19, 22, 262], range(100)))(
   'each message arrives once or leaves a gap, with seed %i',
   SWEEP,
   async (seed) => {
