@@ -29,14 +29,12 @@ export function headlineFigures(page: string): string[] {
     ];
   };
   const idle = (label: string): string => ms(cells('idle', label)[0]);
-  const traffic = find('detection', /([\d,]+) bytes of UDP payload.* ([\d,]+) bytes/).map((bytes) => `${bytes} B`);
-  const memory = cells('program', 'memory for these members');
-  /** Of "45,800/s, 40.8 µs; 5,270 µs": the rate, and the round trip. */
+  /** The rate of a cell such as "45,800/s, 40.8 µs". */
   const rate = (cell = ''): string => cell.replace(/, .*/, '');
-  const roundTrip = (cell = ''): string => `${(Number(cell.replace(/.*; |\D/g, '')) / 1000).toFixed(1)} ms`;
-  const pubsub = (label: string, processes: number, figure: (cell?: string) => string): string[] => {
-    const [ours, redis] = cells('pubsub', `${processes} processes, 100 B`);
-    return [`pub/sub among ${processes} processes, ${label}`, figure(ours), `Redis: ${figure(redis)}`];
+  const pubsub = (label: string, load: string): string[] => {
+    const [ours = '', redis = '', nats = ''] = cells('pubsub', `12 processes, ${load}`).map(rate);
+    const isRedisFaster = Number(redis.replace(/[^\d.]/g, '')) > Number(nats.replace(/[^\d.]/g, ''));
+    return [`pub/sub among 12 processes, ${label}`, ours, isRedisFaster ? `Redis: ${redis}` : `NATS: ${nats}`];
   };
   const calls = (label: string): string => rate(cells('calls', label)[0]);
   const rows = [
@@ -45,18 +43,15 @@ export function headlineFigures(page: string): string[] {
       ms(cells('failures', 'a crash (`SIGKILL`)')[0]),
       memberlist('as if silent'),
     ],
-    ...['1 of 5', '1 of 1,000', '1 of 10,000', '100 of 10,000'].map(silent),
+    ...['1 of 5', '1 of 1,000', '1 of 10,000'].map(silent),
     ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
     [
       'idle CPU time per second, with a registry, shards and a quorum',
       idle('with a registry, shards and a quorum'),
       '',
     ],
-    ['idle traffic per second, 1 of 100 load test nodes', traffic[0], memberlist(traffic[1])],
-    ['memory for a list of 10,000 members', memory[0], memberlist(memory[1])],
-    pubsub('messages of 100 B in bursts', 3, rate),
-    pubsub('messages of 100 B in bursts', 12, rate),
-    pubsub('round trip of a single message', 3, roundTrip),
+    pubsub('100 B to all', '100 B'),
+    pubsub('16 kB to all', '16,000 B'),
     [
       'calls of an actor in another process, 64 in flight',
       calls('an actor in memory, encrypted'),

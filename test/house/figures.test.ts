@@ -18,12 +18,12 @@ test('a new measurement changes the headline figure, and a missing row is an err
   expect(() => headlineFigures(page.replace(row, ''))).toThrow('1 of 1,000');
 });
 
-test('the headline figures of pub/sub are the rate and the round trip, beside those of Redis', () => {
-  const row = '| 3 processes, 100 B | 11,000/s, 2.5 µs; 13,260 µs | 4,000/s, 5 µs; 600 µs | 7/s, 8 µs; 9 µs |';
-  expect(headlineFigures(page.replace(/^\| 3 processes, 100 B \|.*/m, row))).toEqual(
-    expect.arrayContaining([
-      '| pub/sub among 3 processes, messages of 100 B in bursts | 11,000/s | Redis: 4,000/s |',
-      '| pub/sub among 3 processes, round trip of a single message | 13.3 ms | Redis: 0.6 ms |',
-    ]),
+test.each([
+  ['4,000/s, 5 µs | 700/s, 8 µs', 'Redis: 4,000/s'],
+  ['900/s, 5 µs | 7,000/s, 8 µs', 'NATS: 7,000/s'],
+])('the headline figure of pub/sub stands beside the faster broker (%s)', (brokers, faster) => {
+  const row = `| 12 processes, 100 B | 11,000/s, 2.5 µs | ${brokers} |`;
+  expect(headlineFigures(page.replace(/^\| 12 processes, 100 B \|.*/m, row))).toContain(
+    `| pub/sub among 12 processes, 100 B to all | 11,000/s | ${faster} |`,
   );
 });
