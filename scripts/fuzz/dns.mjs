@@ -3,7 +3,7 @@ import { decode, encode } from 'dns-packet';
 import { HEADER_BYTES, RCODE, RESULT_NAMES, STREAM_BYTES } from '../../modules/agent/dns/format.js';
 import { Names } from '../../modules/agent/dns/names.js';
 import { readQuery } from '../../modules/agent/dns/query.js';
-import { Responder } from '../../modules/agent/dns/responder.js';
+import { DnsResponder } from '../../modules/agent/dns/responder.js';
 import { Counts, Finding, REASONS } from './targets.mjs';
 
 const DOMAINS = ['hearsay', 'consul'];
@@ -45,7 +45,7 @@ export class DnsTarget {
     const edns = { type: 'OPT', name: '.', udpPayloadSize: 1232, options: [] };
     return [[], [edns]].map((additionals) => withDots(encode({ type: 'query', id: 7, questions, additionals })));
   });
-  #responder = new Responder(
+  #responder = new DnsResponder(
     new Names(
       { members: () => members },
       {
