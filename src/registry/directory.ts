@@ -1,5 +1,5 @@
-import { assert } from '../util/assert.ts';
 import { type Address, socketHost } from '../util/address.ts';
+import { assert } from '../util/assert.ts';
 import { STATUS, type Status } from '../wire/constants.ts';
 import { InstanceList } from './instance-list.ts';
 import { decodeRecord, INSTANCES_MAX, type ServiceRecord, worse } from './record.ts';

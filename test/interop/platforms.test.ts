@@ -55,7 +55,8 @@ beforeAll(async () => {
   execFileSync('tar', ['xzf', join(folder, tarball), '--strip-components=1', '-C', installed]);
   writeFileSync(join(folder, 'package.json'), '{ "dependencies": { "hearsay": "*" } }');
   for (const [file, text] of Object.entries(programsOf('README.md'))) writeFileSync(join(folder, file), text);
-  for (const file of ['keys.mjs', 'publish.mjs']) copyFileSync(join(ROOT, 'test/interop/tools', file), join(folder, file));
+  for (const file of ['keys.mjs', 'publish.mjs'])
+    copyFileSync(join(ROOT, 'test/interop/tools', file), join(folder, file));
   // Wine 8 lacks the socket option TCP_KEEPALIVE, without which Node's own fetch() cannot connect.
   writeFileSync(join(folder, 'wine.cjs'), "require('node:net').Socket.prototype.setKeepAlive = () => {};");
   // The server would otherwise end and start again between programs. Node refuses Windows 7, which is the default.

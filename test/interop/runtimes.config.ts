@@ -5,7 +5,11 @@ import { defineConfig } from 'vitest/config';
 export default defineConfig({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {
-    include: ['test/registry/fetch.test.ts', 'test/calls/links.test.ts', 'test/cluster/{requests,shards,leaf-topics}.test.ts'],
+    include: [
+      'test/registry/fetch.test.ts',
+      'test/calls/links.test.ts',
+      'test/cluster/{requests,shards,leaf-topics}.test.ts',
+    ],
     // That test runs a program of the manual on Node.
     testNamePattern: /^(?!.*the deployment recipe)/,
     pool: 'forks',

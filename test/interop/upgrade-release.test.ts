@@ -10,7 +10,12 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from './children.ts';
 
 const PRESENT = fileURLToPath(new URL('../..', import.meta.url));
-const { INTEROP_EARLIER: EARLIER = '', INTEROP_PREVIOUS: PREVIOUS = '', INTEROP_RELEASED: RELEASED = '', INTEROP_LATEST: LATEST = '' } = process.env;
+const {
+  INTEROP_EARLIER: EARLIER = '',
+  INTEROP_PREVIOUS: PREVIOUS = '',
+  INTEROP_RELEASED: RELEASED = '',
+  INTEROP_LATEST: LATEST = '',
+} = process.env;
 const PROGRAM = fileURLToPath(new URL('upgrade/loaded-member.mjs', import.meta.url));
 const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */

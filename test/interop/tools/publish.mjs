@@ -5,7 +5,10 @@ const keys = [new Uint8Array(32).fill(1)];
 const options = { bind: '127.0.0.1:0', profile: 'lan', keys };
 const a = await Cluster.start({ ...options, name: 'a' });
 const seeds = [a.self.address];
-const nodes = [await Cluster.start({ ...options, name: 'b', seeds }), await Cluster.start({ role: 'leaf', keys, seeds })];
+const nodes = [
+  await Cluster.start({ ...options, name: 'b', seeds }),
+  await Cluster.start({ role: 'leaf', keys, seeds }),
+];
 const sent = Array.from({ length: 1000 }, (_, i) => Buffer.alloc(i % 400 === 0 ? 200_000 : 100, i));
 const results = nodes.map(
   (node) =>
