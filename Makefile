@@ -19,7 +19,7 @@ $(INSTALLED): package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error
 	@touch $@
 
-##@ Everyday
+##@ Try it
 
 gossip: build ## Run a cluster on this machine: joining, a rumor, a silent failure, a crash (ARGS="--nodes 50")
 	@node dist/cli/main.js gossip $(ARGS)
@@ -27,8 +27,40 @@ gossip: build ## Run a cluster on this machine: joining, a rumor, a silent failu
 loadtest: build ## 10,000 real nodes with keys on this machine: kill some, see when all others knew (6 GiB; fewer: ARGS="--nodes 1000")
 	@node dist/cli/main.js loadtest --nodes 10000 $(if $(findstring --simulate,$(ARGS)),,--keys) $(ARGS)
 
+bench: build ## Compare with memberlist and plain JavaScript, measure the kernels (BENCH=name picks)
+	@node bench/main.mjs $(ARGS)
+
 sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its invariants
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)
+
+help: ## List the targets
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ More demonstrations
+
+membership: build ## Watch membership through the API: join, metadata, leave, crash, false suspicion, partition
+	@node dist/cli/main.js membership $(ARGS)
+
+anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
+	@node dist/cli/main.js anti-entropy $(ARGS)
+
+services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
+ifdef ARGS
+	@$(NODE_TS) bench/services/founding-sockets.ts $(ARGS)
+else
+	@node examples/services/main.mjs
+endif
+
+chat: build ## The example application: three chat servers with discovery, actors and WebSockets
+	@$(NODE_TS) examples/chat/main.ts
+
+shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
+	@$(NODE_TS) scripts/shards/main.ts
+
+datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
+	@node examples/datacenters/main.mjs $(ARGS)
+
+##@ Build and test
 
 quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
 	@$(NODE_TS) scripts/quick.mjs
@@ -58,36 +90,6 @@ format: $(INSTALLED) ## Rewrite the sources in the agreed format, apply safe lin
 
 build: $(INSTALLED) native ## Build dist/ (what npm publishes), modules/ (for tests and benchmarks) and the addon
 	@node scripts/build.mjs
-
-bench: build ## Compare with memberlist and plain JavaScript, measure the kernels (BENCH=name picks)
-	@node bench/main.mjs $(ARGS)
-
-help: ## List the targets
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-##@ More demonstrations
-
-membership: build ## Watch membership through the API: join, metadata, leave, crash, false suspicion, partition
-	@node dist/cli/main.js membership $(ARGS)
-
-anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
-	@node dist/cli/main.js anti-entropy $(ARGS)
-
-services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
-ifdef ARGS
-	@$(NODE_TS) bench/services/founding-sockets.ts $(ARGS)
-else
-	@node examples/services/main.mjs
-endif
-
-chat: build ## The example application: three chat servers with discovery, actors and WebSockets
-	@$(NODE_TS) examples/chat/main.ts
-
-shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
-	@$(NODE_TS) scripts/shards/main.ts
-
-datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
-	@node examples/datacenters/main.mjs $(ARGS)
 
 ##@ More tests
 
