@@ -13,7 +13,7 @@ const MEMBERS_MAX = lan({ name: 'a', address: { ip: new Uint8Array(4), port: 1 }
  * full.
  */
 const MEMBER_BYTES = 2048;
-/** The sum of the memory limits in docs/limits.md, without events about members. */
+/** The sum of the memory limits in docs/internals/limits.md, without events about members. */
 const MEMORY_MIB =
   (MEMBERS_MAX * MEMBER_BYTES + STREAM_BYTES_MAX + WAITING_BYTES_MAX + STREAM_LIMITS.decompressedBytes + SYNC_BYTES_MAX + EVENT_LIMITS.messageBytes) / MIB;
 /**

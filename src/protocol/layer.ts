@@ -340,7 +340,7 @@ export interface LayerPort {
   refuse(): void;
   /**
    * Passes an event to the program. `from` is the member that caused it. The event is dropped if too many messages or
-   * bytes already wait for the program (docs/limits.md).
+   * bytes already wait for the program (docs/internals/limits.md).
    */
   emit(body: Uint8Array, from?: MemberRef): void;
 }

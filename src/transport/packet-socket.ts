@@ -62,7 +62,7 @@ export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * Datagrams are delivered in groups of about this many bytes, one group per turn of the engine. A group is large enough
  * to hold a whole batch of small datagrams. It is also small enough to keep the turn short, whatever the datagrams
- * contain (docs/limits.md).
+ * contain (docs/internals/limits.md).
  */
 export const TURN_BYTES = 8 * 1024;
 /**

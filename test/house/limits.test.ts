@@ -1,4 +1,5 @@
-// Checks the tables of docs/limits.md: each number stands beside the name of a constant and equals its value.
+// Checks the tables of docs/limits.md and docs/internals/limits.md: each number stands beside the name of a constant
+// and equals its value.
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
@@ -74,7 +75,10 @@ function complaintsAbout({ cells }: Row, constants: Readonly<Record<string, numb
 }
 
 /** The measurements of `make attack` are left out, because they are no limits. */
-const page = readText('docs/limits.md').replace(/<!-- attack:start -->.*<!-- attack:end -->/s, '');
+const page = ['docs/limits.md', 'docs/internals/limits.md']
+  .map((path) => readText(path))
+  .join('\n')
+  .replace(/<!-- attack:start -->.*<!-- attack:end -->/s, '');
 const rows = rowsOf(page);
 
 const src = new URL('../../src/', import.meta.url);

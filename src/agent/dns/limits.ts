@@ -1,4 +1,4 @@
-/** Limits on what clients can make the DNS server hold and send. docs/limits.md lists them. */
+/** Limits on what clients can make the DNS server hold and send. docs/internals/limits.md lists them. */
 export const DNS_LIMITS = {
   /** Connections over TCP at the same time. */
   connections: 256,
