@@ -10,16 +10,20 @@ import { fence, Terminals } from './terminals.mjs';
 const PAGE = 'docs/agent.md';
 
 /**
- * One row for each setting. `--help` describes those with a flag. `table` is the module
- * src/agent/settings/table.ts.
+ * The settings whose flag is their name in kebab case, and a row for each of the others. `--help` describes those
+ * with a flag. The argument is the module src/agent/settings/table.ts.
  */
 export function settingsTable({ allSettings, flagOf }) {
-  const rows = allSettings().map(([name, { help, isLive, isFileOnly }]) => {
-    const flag =
-      flagOf(name) === undefined ? `none${isFileOnly ? ', files only' : ''}: ${help}` : `\`${flagOf(name)}\``;
-    return `| \`${name}\`${isLive ? ' ⟳' : ''} | ${flag} |`;
-  });
-  return ['| setting | flag |', '|---|---|', ...rows];
+  const regular = [];
+  const rows = [];
+  for (const [name, { help, isLive, isFileOnly }] of allSettings()) {
+    const label = `\`${name}\`${isLive ? ' ⟳' : ''}`;
+    const flag = flagOf(name);
+    if (flag === `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`) regular.push(label);
+    else if (flag) rows.push(`| ${label} | \`${flag}\` |`);
+    else rows.push(`| ${label} | none${isFileOnly ? ', files only' : ''}: ${help} |`);
+  }
+  return [`These settings follow the rule: ${regular.join(', ')}.`, '', '| exception | flag |', '|---|---|', ...rows];
 }
 
 async function start() {

@@ -30,6 +30,7 @@ export async function namesOf(root: string): Promise<string[]> {
     ...(await commandsOf(join(root, manifestOf(root).bin.hearsay), [])),
     ...routesOf(read('docs/openapi.json')),
     ...found('setting', 'docs/agent.md', /^\| `([a-z]\w*)`[ |]/gm),
+    ...found('setting', 'docs/agent.md', /`(?<=^These settings follow the rule: .*)(\w+)`/gm),
     ...found('warning', 'docs/warnings.md', /^## (HEARSAY_\w+)/gm),
     ...found('metric', 'docs/metrics.md', /`(hearsay_\w+)[`{]/g),
     ...found('make', 'Makefile', /^([a-z-]+):.*## /gm),
