@@ -38,18 +38,8 @@ export function headlineFigures(page: string): string[] {
   };
   const calls = (label: string): string => rate(cells('calls', label)[0]);
   const rows = [
-    [
-      'crash of 1 of 5 processes, until all know',
-      ms(cells('failures', 'a crash (`SIGKILL`)')[0]),
-      memberlist('as if silent'),
-    ],
-    ...['1 of 5', '1 of 1,000', '1 of 10,000'].map(silent),
+    ...['1 of 5', '1 of 1,000'].map(silent),
     ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
-    [
-      'idle CPU time per second, with a registry, shards and a quorum',
-      idle('with a registry, shards and a quorum'),
-      '',
-    ],
     pubsub('100 B to all', '100 B'),
     pubsub('16 kB to all', '16,000 B'),
     [
