@@ -13,9 +13,9 @@ import { MOVED, Refusal } from './wire.ts';
  */
 const TRUSTED_MS = 1000;
 /**
- * After this host has acquired a shard's fencing token, it waits at least this long before it takes the token back from
- * another host, ms. Without this pause, the two sides of a partition would keep taking the token from each other, and
- * neither would make progress.
+ * A host that has lost a shard's fencing token to another waits this long before it takes the token back, ms. So the two
+ * sides of a partition take turns. The wait counts from the token's last confirmation. Counted from its acquisition, both
+ * sides would have the same period, and one could take the token a moment after the other for ever.
  */
 const CONTENDED_MS = 1000;
 /**
@@ -80,7 +80,7 @@ export class StoredStates implements States {
       if (!failure) return last;
       if (!failure.isTaken) throw notRun(failure.why);
     }
-    const waitMs = last?.failure?.isTaken ? Math.ceil(last.acquiredMs + CONTENDED_MS - clock.now()) : 0;
+    const waitMs = last?.failure?.isTaken ? Math.ceil(last.confirmedMs + CONTENDED_MS - clock.now()) : 0;
     if (waitMs > 0) await new Promise<void>((resolve) => clock.after(waitMs, resolve));
     if (signal.aborted) throw MOVED;
     const token = await store.acquire(id).catch((error) => Promise.reject(notRun(storeFailed(error))));
@@ -120,7 +120,6 @@ interface Failure {
  * commit runs at a time. Calls that arrive meanwhile are batched into the next commit.
  */
 class FencedSession implements Session {
-  readonly acquiredMs: number;
   /** When the token was last known to be current. */
   confirmedMs: number;
   /** Set once the session has failed, with the reason. From then on, no state that it has read can be trusted. */
@@ -136,8 +135,7 @@ class FencedSession implements Session {
     this.#shard = shard;
     this.#token = token;
     this.#cache = new StateCache(shard.clock, shard.idleMs, (key) => !shard.isBusy(key));
-    this.acquiredMs = shard.clock.now();
-    this.confirmedMs = this.acquiredMs;
+    this.confirmedMs = shard.clock.now();
   }
 
   get isTrusted(): boolean {

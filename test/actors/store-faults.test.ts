@@ -73,6 +73,21 @@ describe('no call fails after', () => {
   });
 });
 
+test.each([10, 30, 100])('the sides of a partition take turns at a store that needs %i ms', async (latencyMs) => {
+  const { sim, caller, opened, faults } = await start();
+  for (const name of HOSTS) faults[name] = (run) => sim.runAsync(latencyMs).then(run);
+  sim.partition(['h2']);
+  await sim.runAsync(5000);
+  const sides = [caller, opened.get('h2')];
+  const answered = [0, 0];
+  for (let round = 0; round < 400; round++) {
+    for (const [side, actors] of sides.entries())
+      void addAll(actors, ['k0']).then(([result]) => (answered[side] += Number(typeof result === 'number')));
+    await sim.runAsync(25);
+  }
+  expect(Math.min(...answered)).toBeGreaterThan(200);
+});
+
 describe.each([
   ['refuses connections', refuse, undefined],
   ['hangs', hang, undefined],
