@@ -46,3 +46,17 @@ it('a mass failure does not keep a CPU busy that has little to spare', SWEEP, ()
   expect(sim.isConverged()).toBe(true);
   expect(load() / cpu.cores).toBeLessThan(0.8);
 });
+
+it.each([1, 2, 3])('a member that is cut off gives up on members that have announced pauses (seed %i)', (seed) => {
+  const sim = new Simulation({ seed, history: 0 });
+  for (const name of 'abcd') sim.addNode(name);
+  sim.acquaint();
+  for (const name of 'abc') {
+    sim.run(5000);
+    sim.pause(name, 1000);
+  }
+  sim.run(15_000);
+  sim.partition(['d']);
+  sim.run(30_000);
+  expect(sim.node('d').engine.aliveCount).toBe(1);
+});

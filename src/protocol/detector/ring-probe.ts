@@ -39,8 +39,8 @@ export class RingProbe extends Ping<ProbeParts> {
   stage: StageOf<typeof RING_PROBE> = 'direct';
   /** True once the ring has moved on to watch the next successor, while this probe is still running. */
   isSkipped = false;
-  /** The part of the member's announced pauses for which this probe has waited, ms. */
-  waitedMs = 0;
+  /** The part of the member's announced pauses for which this probe, or the one before it, has waited, ms. */
+  #waitedMs: number;
   readonly #ring: Ring;
   /**
    * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
@@ -54,8 +54,9 @@ export class RingProbe extends Ping<ProbeParts> {
   #wasConfirming = false;
   #poll: MajorityPoll | undefined;
 
-  constructor(parts: ProbeParts, ring: Ring, slot: number) {
+  constructor(parts: ProbeParts, ring: Ring, slot: number, waitedMs: number) {
     super(parts, slot);
+    this.#waitedMs = waitedMs;
     this.#ring = ring;
     const { config, farthest, stats } = parts.context;
     const directMs = config.ringTimeoutMs + farthest.allowanceMs(slot);
@@ -119,7 +120,7 @@ export class RingProbe extends Ping<ProbeParts> {
    */
   #waitsForPause(nowMs: number, lateMs: number): boolean {
     const { context } = this.port;
-    const leftMs = announcedPauseMs(context, this.slot) - this.waitedMs;
+    const leftMs = announcedPauseMs(context, this.slot) - this.#waitedMs;
     if (leftMs <= 0) return false;
     if (this.stage === 'direct') this.#take('overload');
     else {
@@ -127,8 +128,8 @@ export class RingProbe extends Ping<ProbeParts> {
       // The member does not watch its own successor while it is paused.
       if (!this.isSkipped) this.#ring.skip(nowMs, this);
     }
-    const waitMs = Math.min(leftMs, pausedPingMs(context.config, this.waitedMs));
-    this.waitedMs += waitMs;
+    const waitMs = Math.min(leftMs, pausedPingMs(context.config, this.#waitedMs));
+    this.#waitedMs += waitMs;
     this.stepAt(nowMs + waitMs);
     this.endAt(this.endMs + lateMs + waitMs);
     return true;
@@ -270,7 +271,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.port.context.stats.ringProbesFailed++;
     const isCorroborated =
       this.#nacks >= NACKS_NEEDED || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
-    this.port.suspicions.accuse(nowMs, this, isCorroborated, poll, this.waitedMs);
+    this.port.suspicions.accuse(nowMs, this, isCorroborated, poll, this.#waitedMs);
   }
 
   /** Pings the member over a stream. A living member answers there even if its UDP is blocked or its socket is full. */

@@ -134,8 +134,8 @@ export class Ring {
     }
   }
 
-  probe(slot: number): void {
-    if (!this.#parts.investigations.get('ringProbe', slot)) new RingProbe(this.#parts, this, slot);
+  probe(slot: number, waitedMs = 0): void {
+    if (!this.#parts.investigations.get('ringProbe', slot)) new RingProbe(this.#parts, this, slot, waitedMs);
   }
 
   /** Probes the next successor without waiting for the next interval. */

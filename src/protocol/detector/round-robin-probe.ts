@@ -19,7 +19,7 @@ export interface AckReaders {
 interface RoundRobin {
   readonly probes: Few<RoundRobinProbe>;
   readonly readers: AckReaders;
-  readonly ring: { probe(slot: number): void };
+  readonly ring: { probe(slot: number, waitedMs: number): void };
   silenceMs(nowMs: number): number;
 }
 
@@ -37,6 +37,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   readonly #request: number;
   readonly #startUs = this.#nowUs();
   #stage: StageOf<typeof ROUND_ROBIN_PROBE> = 'direct';
+  /** The part of the member's announced pauses for which this probe has waited, ms. */
+  #waitedMs = 0;
   #nacksExpected = 0;
   #nacksReceived = 0;
   /** True when the operating system refused to send our packet. A later ack then says nothing about our own health. */
@@ -62,13 +64,15 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   override onAck(nowMs: number, ext: number, payload: Uint8Array): void {
     const { config, emit, members, stats } = this.port.context;
     noteAck(nowMs, this, ext);
-    if (this.#stage === 'direct') {
+    if (this.#stage !== 'direct') stats.probesAckedIndirectly++;
+    // An ack that comes after a pause says nothing about the round trip.
+    else if (this.#waitedMs === 0) {
       const tookUs = this.#nowUs() - this.#startUs;
       countRoundTrip(stats, tookUs / 1000);
       if (this.isSameProcess) this.#roundRobin.readers.acked(nowMs, this.slot, tookUs, payload);
       if (config.probeEvents && this.isSameProcess)
         emit({ type: 'probe', member: members.info(this.slot), rttMs: nowMs - this.startMs });
-    } else stats.probesAckedIndirectly++;
+    }
     this.#take('ack');
     this.#finish(nowMs, true);
   }
@@ -89,13 +93,18 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   override onStep(nowMs: number, lateMs: number): void {
     if (this.#stage !== 'direct') return;
     const { config, stats } = this.port.context;
-    const isOverloaded = isLateOnRoundRobin(config, lateMs) || announcedPauseMs(this.port.context, this.slot) > 0;
-    if (isOverloaded && this.#request === 0 && this.#isOnRing) {
-      this.#take('overload');
-      stats.probesDoubted++;
+    if (this.#request === 0 && this.#isOnRing) {
+      if (isLateOnRoundRobin(config, lateMs)) {
+        this.#take('overload');
+        stats.probesDoubted++;
+        this.#finish(nowMs, false);
+        return;
+      }
+      if (this.#waitsForPause(nowMs)) return;
+    } else if (this.#waitedMs > 0) {
+      this.#take('outdated');
+      stats.probesMoot++;
       this.#finish(nowMs, false);
-      // A ring probe waits for the member's pauses before it asks others.
-      if (!isLateOnRoundRobin(config, lateMs)) this.#roundRobin.ring.probe(this.slot);
       return;
     }
     this.port.pace.resume(nowMs);
@@ -106,6 +115,19 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     this.#take('timeout');
     this.#askOthers(nowMs);
+  }
+
+  /**
+   * Spends the allowance for the member's pauses before anybody else is asked, as a ring probe does. The probe must go on
+   * afterwards, because a node that is cut off suspects members only through round-robin probes.
+   */
+  #waitsForPause(nowMs: number): boolean {
+    const leftMs = announcedPauseMs(this.port.context, this.slot) - this.#waitedMs;
+    if (leftMs <= 0) return false;
+    this.#waitedMs += leftMs;
+    this.stepAt(nowMs + leftMs);
+    this.endAt(this.endMs + leftMs);
+    return true;
   }
 
   override onEnd(nowMs: number, lateMs: number): void {
@@ -145,8 +167,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     stats.probesFailed++;
     const isOnRing = this.#isOnRing;
     this.#take(isOnRing && this.#nacksReceived > 0 ? 'nack' : 'silence');
-    if (this.#stage === 'ring probe') this.#roundRobin.ring.probe(slot);
-    else if (isOnRing) this.port.suspicions.accuse(nowMs, this, false, undefined);
+    if (this.#stage === 'ring probe') this.#roundRobin.ring.probe(slot, this.#waitedMs);
+    else if (isOnRing) this.port.suspicions.accuse(nowMs, this, false, undefined, this.#waitedMs);
     else this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
   }
 

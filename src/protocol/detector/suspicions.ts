@@ -72,7 +72,7 @@ export class Suspicions implements SuspicionTimers {
     { slot, incarnation }: Ping,
     isCorroborated: boolean,
     poll: MajorityPoll | undefined,
-    waitedMs = 0,
+    waitedMs: number,
   ): void {
     if (!isCorroborated) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
     this.#next = { poll: poll ?? this.#startPoll(nowMs, slot), waitedMs };
