@@ -86,8 +86,7 @@ describe('the npm package', () => {
           .filter((target) => !isThere(target))
           .map((target) => `${path}: ${target}`),
       );
-    // package.json leaves this picture out on purpose.
-    expect(broken).toEqual(['README.md: docs/pictures/loadtest.png']);
+    expect(broken).toEqual([]);
   });
 
   test('the npm package has the addon for this platform if there is one', () => {
