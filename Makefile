@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -155,6 +155,9 @@ calls: build ## Calls to another process beside undici: rate and CPU time (90 s;
 
 pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (5 minutes; needs redis-server and nats-server)
 	@$(NODE_TS) bench/pubsub/main.ts $(ARGS)
+
+isolation: build ## What a slow, blocked or unreachable receiver does to the others (4 minutes; needs network namespaces)
+	@$(NODE_TS) bench/pubsub/isolation.ts $(ARGS)
 
 out/pubsub/package.json: bench/pubsub/clients.json
 	@mkdir -p $(@D) && cp $< $@ && npm install --prefix $(@D) --no-audit --no-fund --loglevel=error || (rm $@; false)

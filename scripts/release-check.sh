@@ -35,6 +35,7 @@ check changes "--members 100"
 check maps "--days 1"
 check founding "--members 60"
 check pubsub "--processes 3 --bytes 100 --rounds 1"
+check isolation
 check calls
 check watchers
 check loadtest "--nodes 1000"

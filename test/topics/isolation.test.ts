@@ -96,6 +96,16 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     expect(heard[2].ids.length === 201 || heard[2].gaps.length > 0).toBe(true);
   });
 
+  it('a member on a slow link delays nobody else, whether or not it was a delegate', async () => {
+    for (const victim of range(7)) {
+      const { sim, sender, heard } = await warm(8, PLAIN);
+      sim.rule(({ to, lengthBytes }) => (to === `n${victim + 1}` && lengthBytes > 2000 ? { delayMs: 450 } : undefined));
+      await steadily(sim, sender, 10, 1, 4000);
+      expect(heard.map(({ ids }) => ids.length)).toEqual(range(7).map(() => 10));
+      expect(Math.max(...heard.toSpliced(victim, 1).flatMap(({ lateMs }) => lateMs))).toBeLessThan(300);
+    }
+  });
+
   it('short messages pass a broadcast of 8 MB', async () => {
     const { sim, sender, heard } = await warm(3);
     // A part takes as long as it does behind a full window at 10 Mbit/s.
@@ -176,6 +186,58 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     for (const { ids } of heard) expect(new Set(ids).size).toBe(ids.length);
     expect(heard.slice(0, 2).map(({ ids }) => ids.length)).toEqual([22_500, 22_500]);
     expect(Math.max(...heard[2].lateMs)).toBeLessThan(5100);
+  });
+});
+
+describe('broadcasts in parts', () => {
+  const slowLink = (sim, name, delayMs = 1000) =>
+    sim.rule(({ to, lengthBytes }) => (to === name && lengthBytes > 20_000 ? { delayMs } : undefined));
+
+  async function troubled(count, fault) {
+    const { sim, clusters } = await scene(count, PLAIN);
+    const [victim, ...healthy] = clusters.slice(1).map((cluster) => listen(sim, cluster, 't'));
+    const send = async (length, bytes = 100_000, options = {}) => {
+      const calls = [];
+      for (const i of range(length)) {
+        calls.push(clusters[0].broadcast(stamped(sim, i, bytes), { topic: 't', ...options }));
+        await sim.runAsync(100);
+      }
+      return (await Promise.all(calls)).map(({ delivered }) => delivered);
+    };
+    return { sim, victim, healthy, send, heal: fault(sim, 'n1') };
+  }
+
+  // Guarantee topic-2
+  it.each([3, 12])(
+    'reach one of %i members on a slow link at its own pace, and the others at theirs',
+    async (count) => {
+      const { victim, healthy, send } = await troubled(count, slowLink);
+      expect(await send(40)).toEqual(range(40).map(() => count - 1));
+      for (const { lateMs } of healthy) expect(Math.max(...lateMs)).toBeLessThan(550);
+      expect([victim.ids.length, victim.gaps]).toEqual([40, []]);
+    },
+  );
+
+  it('do not wait for a member without TCP, and reach it again afterwards', async () => {
+    const { sim, victim, healthy, send, heal } = await troubled(4, dropTcp);
+    expect(await send(40)).toEqual(range(40).map(() => 2));
+    for (const { lateMs } of healthy) expect(Math.max(...lateMs)).toBeLessThan(550);
+    expect(victim.gaps).toContain('loss');
+    heal();
+    await sim.runAsync(1000);
+    expect(await send(10)).toEqual(range(10).map(() => 3));
+  });
+
+  it('keep their order at a member on a slow link', async () => {
+    const { victim, send } = await troubled(4, slowLink);
+    await send(4, 500_000, { order: 'sender' });
+    expect([victim.ids, victim.gaps]).toEqual([range(4), []]);
+  });
+
+  it('are dropped whole for a member that is 16 MiB behind', async () => {
+    const { victim, send } = await troubled(3, slowLink);
+    expect(await send(3, 9_000_000)).toEqual([2, 2, 1]);
+    expect([victim.ids, victim.gaps.includes('loss')]).toEqual([[0, 1], true]);
   });
 });
 

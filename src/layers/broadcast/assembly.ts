@@ -27,7 +27,6 @@ interface Unfinished {
 
 /** A message whose parts have all arrived. */
 export interface Finished {
-  readonly atMs: number;
   /** Whether the program has received the message; undefined while the message waits for an earlier one. */
   isDelivered?: boolean;
 }
@@ -36,7 +35,7 @@ export interface Finished {
 export class Assembly {
   /** The unfinished messages by id, ordered by the arrival of each message's latest part. */
   readonly #unfinished = new Map<string, Unfinished>();
-  /** The finished messages by id, the most recently finished last. */
+  /** The finished messages by id. The origin asks about one when its slowest receiver has it, which may take minutes. */
   readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);
   readonly #onGivenUp: () => void;
   /** The total size of all unfinished messages. */
@@ -82,7 +81,7 @@ export class Assembly {
     if (one.missing > 0) return undefined;
     this.#unfinished.delete(first);
     this.#bytes -= one.bytes;
-    this.#finished.set(first, { atMs: nowMs });
+    this.#finished.set(first, {});
     return one.whole;
   }
 
@@ -100,10 +99,6 @@ export class Assembly {
     for (const [id, { lastMs }] of this.#unfinished) {
       if (nowMs - lastMs < ASSEMBLY_MS) break;
       this.#giveUp(id);
-    }
-    for (const [id, { atMs }] of this.#finished) {
-      if (nowMs - atMs < ASSEMBLY_MS) break;
-      this.#finished.delete(id);
     }
   }
 

@@ -15,6 +15,7 @@ import {
   REPORT_MS,
   type TreeMessage,
 } from './message.ts';
+import { PART_BYTES } from './part.ts';
 import { parseRequest, type TreeRequest } from './request.ts';
 import type { Silence } from './silence.ts';
 import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
@@ -67,7 +68,8 @@ const ASKERS_MAX = 64;
  * Congestion at the sender delays the median too, so it makes no stragglers.
  */
 const STRAGGLER_FACTOR = 3;
-const STRAGGLER_MS = 200;
+export const STRAGGLER_MS = 200;
+export const stragglerAgeMs = (medianMs: number): number => STRAGGLER_FACTOR * medianMs + STRAGGLER_MS;
 const NO_BYTES = new Uint8Array(0);
 
 /** A member, or our own program, that waits for our delivery report on the members of our interval at `level`. */
@@ -178,27 +180,39 @@ export class Forwarder {
   repeatTo(nowMs: number, member: MemberRef): void {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
-    if (!message.isRequest && this.#isReadBy(member))
+    if (!message.isRequest && this.#isReadBy(member) && !(message.isPart && this.#isLeftOut(member)))
       this.#parts.port.send(member, encodeMessage(message), { isReliable: this.isLong, isDense: true });
   }
 
   /**
    * Sends the message to a single member, which forwards it to all others. This is used for the parts of a long
-   * message: the origin uploads each part only once, and the other members share the work of forwarding.
+   * message: the origin uploads each part only once, and the other members share the work of forwarding. With `only`,
+   * it goes to that member and no further.
    */
-  handOver(nowMs: number): void {
-    this.#add(nowMs, [newTask({ level: 0, start: 0 }, 0)]);
+  handOver(nowMs: number, only?: MemberRef): void {
+    const task = newTask({ level: 0, start: 0 }, 0, only);
+    this.#add(nowMs, [task]);
     this.tick(nowMs);
+    // All members wait for this delegate, and there is no median receiver to compare it with.
+    const { member } = task.asked[0] ?? {};
+    if (member && !only && !this.#isFar(member))
+      this.#plan(task, Math.min(task.dueMs, nowMs + this.#parts.timeouts.handOverMs + STRAGGLER_MS));
   }
 
   /** Forwards the message within our interval (interval.ts) at `message.level`, skipping the parts already served. */
   cover(nowMs: number, message: TreeMessage): void {
-    const { avoided, level, waitMs, wantsReport } = message;
+    const { avoided, skipped = 0, level, waitMs, wantsReport } = message;
     this.#endMs = Math.max(this.#endMs, nowMs + message.timeMs);
     if (level >= this.#level) return;
     // A later message with the same id updates only the forwarding parameters. The content stays that of the first.
     if (message !== this.#message)
-      this.#message = { ...this.#message, avoided, waitMs, wantsReport: wantsReport || this.#message.wantsReport };
+      this.#message = {
+        ...this.#message,
+        avoided,
+        skipped,
+        waitMs,
+        wantsReport: wantsReport || this.#message.wantsReport,
+      };
     const end = this.#level;
     this.#level = level;
     const { places } = this.#parts.port.view;
@@ -249,11 +263,12 @@ export class Forwarder {
 
   #finishAnswered(nowMs: number, task: Task, tally: Tally): void {
     this.#finish(task, tally);
-    if (!this.onStragglers || this.#unfinished === 0 || 2 * this.#unfinished > this.#tasks.length) return;
+    if (!(this.onStragglers || this.isLong) || this.#unfinished === 0 || 2 * this.#unfinished > this.#tasks.length)
+      return;
     // Another zone is slower by nature, and the window has to adapt to its link.
     const isFar = ({ member }: Asked): boolean => this.#isFar(member) && !this.#isStalled(nowMs, member);
     if (this.isLong && this.#tasks.some(({ isDone, asked }) => !isDone && asked.some(isFar))) return;
-    const lateMs = this.startMs + STRAGGLER_FACTOR * (nowMs - this.startMs) + STRAGGLER_MS;
+    const lateMs = this.startMs + stragglerAgeMs(nowMs - this.startMs);
     this.#stragglersMs = Math.min(this.#stragglersMs, lateMs);
     this.dueMs = Math.min(this.dueMs, this.#stragglersMs);
   }
@@ -290,8 +305,11 @@ export class Forwarder {
   tick(nowMs: number): void {
     if (nowMs >= this.#endMs) this.end(nowMs);
     if (nowMs >= this.#stragglersMs) {
+      // When we are late ourselves, the answers may be unread.
+      const isLate = nowMs - this.#stragglersMs > LATE * STRAGGLER_MS;
       this.#stragglersMs = Number.POSITIVE_INFINITY;
       this.onStragglers?.();
+      if (this.isLong && !isLate) this.#passStragglers(nowMs);
     }
     this.dueMs = this.isOver ? Number.POSITIVE_INFINITY : Math.min(this.#endMs, this.#stragglersMs);
     let left = SENDS_PER_TURN;
@@ -304,6 +322,16 @@ export class Forwarder {
         else task.dueMs = nowMs + 1;
       }
       if (!task.isDone) this.dueMs = Math.min(this.dueMs, task.dueMs);
+    }
+  }
+
+  /** Replaces the delegates that still lack the message, so that the members behind them do not wait. */
+  #passStragglers(nowMs: number): void {
+    for (const task of [...this.#tasks]) {
+      const asked = task.asked.at(-1);
+      if (task.isDone || !asked || asked.isWorking || task.asked.length > 1) continue;
+      this.#parts.streams.noteStraggler(nowMs, asked.member);
+      if (!task.single) this.#delegate(nowMs, task);
     }
   }
 
@@ -360,7 +388,7 @@ export class Forwarder {
       }
     }
     if (single) {
-      if (this.#message.isPart && single.name === this.#message.origin) this.#finish(task, NOBODY);
+      if (this.#message.isPart && this.#isLeftOut(single)) this.#finish(task, NOBODY);
       else this.#proceedAlone(nowMs, task, single, asked?.sentMs ?? []);
       return;
     }
@@ -369,8 +397,15 @@ export class Forwarder {
       this.#plan(task, patientMs);
       return;
     }
+    if (asked) silence.begins(nowMs, port.view.places.positionOf(asked.member.name));
+    this.#delegate(nowMs, task);
+  }
+
+  /** Sends the message to the next member of the task's interval that can forward it. */
+  #delegate(nowMs: number, task: Task): void {
+    const { port, streams } = this.#parts;
+    const { interval } = task;
     const { places } = port.view;
-    if (asked) silence.begins(nowMs, places.positionOf(asked.member.name));
     // The seed determines the delegates, the members that forward for us. A long, unsplit message uses our name, so
     // that all such messages reuse the same delegates and links. Any other message uses its id, to spread the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
@@ -379,12 +414,22 @@ export class Forwarder {
       const member = places.member(i);
       if (!this.#isReadBy(member) || task.asked.some((one) => one.member === member)) continue;
       if ((!task.isWrittenOff && this.#isLost(member)) || this.#isStalled(nowMs, member)) continue;
+      if (this.isLong && streams.isStraggler(nowMs, member)) continue;
       this.#send(nowMs, task, member, interval.level);
       return;
     }
     // No member of this interval can forward the message, so send it to each one directly.
     this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
     this.#finish(task, NOBODY);
+  }
+
+  /** True for the origin of a part, and for the stragglers that the origin serves itself. */
+  #isLeftOut({ name }: MemberRef): boolean {
+    return name === this.#message.origin || this.#skipped.includes(this.#parts.port.view.places.positionOf(name));
+  }
+
+  get #skipped(): number[] {
+    return this.#message.avoided.slice(0, this.#message.skipped ?? 0);
   }
 
   #proceedAlone(nowMs: number, task: Task, member: MemberRef, sentMs: readonly number[]): void {
@@ -460,7 +505,8 @@ export class Forwarder {
     const passedOn = this.#message.avoided.filter(
       (position) => isInside(interval, position) && !own.includes(position),
     );
-    return [...passedOn, ...own].slice(-AVOIDED_MAX);
+    const skipped = this.#skipped;
+    return [...skipped, ...[...passedOn, ...own].slice(skipped.length - AVOIDED_MAX)];
   }
 
   /**
@@ -529,6 +575,8 @@ export class Forwarder {
     if (sentMs !== undefined) timeouts.noteAnswer(from, sentMs, nowMs);
     if (sentMs !== undefined && this.isLong) timeouts.noteStream(nowMs - sentMs);
     else if (sentMs !== undefined) timeouts.notePacket(nowMs - sentMs, this.#isFar(from));
+    if (sentMs !== undefined && !task.single && task.interval.level === 0 && this.bytes >= PART_BYTES)
+      timeouts.noteHandOver(nowMs - sentMs);
     this.#hasAnswers = true;
     if (!silence.isEmpty) silence.ends(port.view.places.positionOf(from.name));
     return asked;

@@ -55,6 +55,11 @@ export class BroadcastHistory {
     return true;
   }
 
+  has(id: string): boolean {
+    const ranges = this.#senders.get(bootIdOf(id))?.ranges ?? [];
+    return ranges.some(({ first, last }) => (countOf(id) - first) >>> 0 <= last - first);
+  }
+
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
     let nextMs = Number.POSITIVE_INFINITY;

@@ -12,9 +12,17 @@ import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
 import { ALONE } from './interval.ts';
 import { MemberStreams } from './member-streams.ts';
-import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
+import {
+  encodeShort,
+  KIND,
+  type OwnMessage,
+  ownMessage,
+  PACKET_BYTES_MAX,
+  parse,
+  type TreeMessage,
+} from './message.ts';
 import { OrderedReceiver } from './order.ts';
-import { Outgoing, type OwnMessage } from './outgoing.ts';
+import { Outgoing } from './outgoing.ts';
 import { BroadcastReceiver, type TreeAnswerRequest } from './receiver.ts';
 import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import { Silence } from './silence.ts';
@@ -125,16 +133,6 @@ export class Broadcast implements Layer {
     this.#port = port;
     this.#ordered = ordered;
     this.#receiver = new BroadcastReceiver(port, delivery, ordered);
-    this.#outgoing = new Outgoing({
-      nowMs: () => this.#nowMs,
-      random: () => Math.floor(port.random() * 2 ** 32),
-      mayBatch: () => this.#mayBatch,
-      begin: (message) => this.#begin(message),
-      progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
-      // Leaves attached to this member need the whole message. A receiver passes it to its leaves after reassembling
-      // the parts, but the sender never reassembles, so it passes the message on here.
-      uploaded: (id, data) => void delivery.deliver(id, port.self.name, data, false),
-    });
     this.#parts = {
       port,
       delivery,
@@ -144,6 +142,16 @@ export class Broadcast implements Layer {
       queuedMs: () => Math.min(QUEUED_MS_MAX, Math.max(0, this.#outgoing.inFlight - 1) * MESSAGE_MS),
       maySendLong: (bytes) => this.#maySendLong(bytes),
     };
+    this.#outgoing = new Outgoing(this.#parts, {
+      nowMs: () => this.#nowMs,
+      random: () => Math.floor(port.random() * 2 ** 32),
+      mayBatch: () => this.#mayBatch,
+      begin: (message) => this.#begin(message),
+      progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
+      // Leaves attached to this member need the whole message. A receiver passes it to its leaves after reassembling
+      // the parts, but the sender never reassembles, so it passes the message on here.
+      uploaded: (id, data) => void delivery.deliver(id, port.self.name, data, false),
+    });
   }
 
   /** Sends a message or a batch of this member's program. */
@@ -272,23 +280,7 @@ export class Broadcast implements Layer {
    * of Outgoing already limit how many such messages are in flight.
    */
   #begin(own: OwnMessage): Forwarder {
-    // List the fields in the same order as in a parsed message, so that V8 sees one object shape.
-    const message: TreeMessage = {
-      kind: KIND.message,
-      id: own.id,
-      level: 0,
-      attempt: 0,
-      wantsReport: own.wantsReport,
-      isRequest: own.isRequest ?? false,
-      isPart: own.isPart ?? false,
-      isBatch: own.isBatch ?? false,
-      waitMs: 0,
-      timeMs: own.timeMs ?? REPORT_MS,
-      avoided: [],
-      place: own.place,
-      origin: own.origin ?? this.#port.self.name,
-      data: own.data,
-    };
+    const message = ownMessage(own, this.#port.self.name);
     const known = this.#forwarders.get(message.id);
     if (known === undefined) this.#ensureCapacity(message.data.length);
     const forwarder = known ?? this.#open(message);
@@ -309,12 +301,14 @@ export class Broadcast implements Layer {
       return;
     }
     const known = this.#forwarders.get(message.id);
+    const direct = message.level === ALONE ? this.#outgoing.stragglers?.forwarderOf(from, message.id) : undefined;
     if (message.kind === KIND.message) {
       // Handle duplicates and long messages at once, and pass the rest through the backlog. Long messages need no
       // pacing by the backlog, because they arrive on streams, which the transport paces.
       if (known !== undefined || message.data.length > PACKET_BYTES_MAX) this.#accept(from, message);
       else if (!this.#backlog.add(nowMs, from, message)) this.#port.refuse();
-    } else if (known !== undefined) {
+    } else if (message.kind === KIND.report && direct) direct.reported(nowMs, from, ALONE, message, message.attempt);
+    else if (known !== undefined) {
       if (message.kind === KIND.report) known.reported(nowMs, from, message.level, message, message.attempt);
       else if (message.kind === KIND.request) known.answer(from, message.level);
       else if (message.kind === KIND.want) {

@@ -68,6 +68,9 @@ const FLAG_PART = 4;
 const FLAG_ORDERED = 8;
 /** The data is a batch of messages. */
 const FLAG_BATCH = 16;
+/** The three highest bits of the flags hold the field `skipped`. Releases before 0.5.0 ignore them. */
+const SKIPPED_SHIFT = 5;
+export const SKIPPED_MAX = 7;
 const PLACE_BYTES = 6;
 const NONE_AVOIDED: readonly number[] = [];
 
@@ -94,8 +97,35 @@ export interface TreeMessage {
   readonly timeMs: number;
   /** Positions of members that did not answer lately. */
   readonly avoided: readonly number[];
+  /** This many members at the start of `avoided` get a part from its origin, and not along the tree. Default 0. */
+  readonly skipped?: number;
   readonly origin: string;
   readonly data: Uint8Array;
+}
+
+export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> &
+  Partial<Omit<TreeMessage, 'kind' | 'level' | 'attempt' | 'waitMs'>>;
+
+/** Completes a message that starts at the member `self`. */
+export function ownMessage(own: OwnMessage, self: string): TreeMessage {
+  // List the fields in the same order as in a parsed message, so that V8 sees one object shape.
+  return {
+    kind: KIND.message,
+    id: own.id,
+    level: 0,
+    attempt: 0,
+    wantsReport: own.wantsReport,
+    isRequest: own.isRequest ?? false,
+    isPart: own.isPart ?? false,
+    isBatch: own.isBatch ?? false,
+    waitMs: 0,
+    timeMs: own.timeMs ?? REPORT_MS,
+    avoided: own.avoided ?? NONE_AVOIDED,
+    skipped: own.skipped ?? 0,
+    place: own.place,
+    origin: own.origin ?? self,
+    data: own.data,
+  };
 }
 
 /** The place of a message in the order of its sender. */
@@ -133,7 +163,8 @@ export function encodeMessage(message: Omit<TreeMessage, 'kind'>, data = message
   const origin = bytesOf(message.origin);
   const length = FIELDS_BYTES + 4 * avoided.length + (place ? PLACE_BYTES : 0) + 2 + origin.length + data.length;
   const out = begin(length, KIND.message, id, level, attempt);
-  out.u8(flagsOf(message)).u16(waitMs).u16(timeMs).u8(avoided.length);
+  const flags = flagsOf(message) | (Math.min(message.skipped ?? 0, avoided.length) << SKIPPED_SHIFT);
+  out.u8(flags).u16(waitMs).u16(timeMs).u8(avoided.length);
   for (const position of avoided) out.u32(position);
   if (place) out.u32(place.before).u16(place.agoMs);
   return out.text(origin).bytes(data).finish();
@@ -188,6 +219,7 @@ function parseMessage(input: ByteReader, { id, level, attempt }: Header): TreeMe
     waitMs: Math.min(WAIT_MS_MAX, waitMs),
     timeMs,
     avoided: count === 0 ? NONE_AVOIDED : Array.from({ length: count }, () => input.u32()),
+    skipped: (flags & FLAG_PART) !== 0 ? Math.min(flags >>> SKIPPED_SHIFT, count) : 0,
     place: (flags & FLAG_ORDERED) !== 0 ? { before: input.u32(), agoMs: input.u16() } : undefined,
     origin: input.text(),
     data: input.rest(),

@@ -3,13 +3,14 @@ import { bytesOf } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { BATCH_ENTRY_BYTES, countEntries, cutBatch } from '../../wire/batch.ts';
 import { COMBINE } from './combine.ts';
-import type { Forwarder } from './forwarder.ts';
+import type { Forwarder, ForwarderParts } from './forwarder.ts';
 import { idOf } from './id.ts';
-import { PACKET_BYTES_MAX, type Place, REPORT_MS, type TreeMessage } from './message.ts';
+import { type OwnMessage, PACKET_BYTES_MAX, type Place, REPORT_MS } from './message.ts';
 import { OrderedSender } from './order.ts';
 import { Parcel, type Post } from './parcel.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
-import { ASKED, encodeRequest, type TreeRequest } from './request.ts';
+import { ASKED, ASKED_PART, encodeRequest, type TreeRequest } from './request.ts';
+import { Stragglers } from './stragglers.ts';
 import type { Tally } from './tally.ts';
 import { STREAM_MIN_MS } from './timeouts.ts';
 import { PacketWindow, type Release, StreamWindow } from './windows.ts';
@@ -23,9 +24,6 @@ const STARTS_PER_TURN = 16;
 const BURST_IN_PACKETS_MAX = 64;
 const QUEUES = ['packet', 'stream', 'ordered'] as const;
 
-export type OwnMessage = Pick<TreeMessage, 'id' | 'data' | 'wantsReport'> &
-  Partial<Pick<TreeMessage, 'isRequest' | 'isPart' | 'isBatch' | 'timeMs' | 'place' | 'origin'>>;
-
 export interface OutgoingPort {
   readonly nowMs: () => number;
   /** A random u32. */
@@ -36,7 +34,7 @@ export interface OutgoingPort {
   readonly begin: (message: OwnMessage) => Forwarder;
   /** Reports that `done` of the `size` bytes of a long message have reached the members. */
   readonly progress: (done: number, size: number) => void;
-  /** Called when all parts of a long message have been sent. */
+  /** Called when the last part of a long message is sent. */
   readonly uploaded: (id: string, data: Uint8Array) => void;
 }
 
@@ -49,6 +47,9 @@ type Job = () => boolean;
  * delay shorter ones. Messages that wait for the same window leave as one batch.
  */
 export class Outgoing {
+  /** Exists while parts are in flight, or a member is too slow for their trees. */
+  stragglers: Stragglers | undefined;
+  readonly #parts: ForwarderParts;
   readonly #port: OutgoingPort;
   readonly #packetWindow = new PacketWindow();
   readonly #streamWindow = new StreamWindow();
@@ -76,7 +77,8 @@ export class Outgoing {
   /** When proceed() must be called next, unless a delivery report arrives earlier. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(port: OutgoingPort) {
+  constructor(parts: ForwarderParts, port: OutgoingPort) {
+    this.#parts = parts;
     this.#port = port;
   }
 
@@ -104,7 +106,7 @@ export class Outgoing {
   }
 
   get hasWaiting(): boolean {
-    return this.#byPacket.size + this.#byStream.size + this.#inParts.size > 0;
+    return this.#byPacket.size + this.#byStream.size + this.#inParts.size > 0 || this.stragglers !== undefined;
   }
 
   send(post: Post): void {
@@ -138,12 +140,20 @@ export class Outgoing {
   /** Sends as much as the windows allow. */
   proceed(nowMs: number, startsMax = STARTS_PER_TURN): void {
     this.#start(nowMs, startsMax);
+    if (this.stragglers) this.#serve(nowMs, this.stragglers);
     for (let one = this.#streaming.first; one; one = this.#streaming.first) {
       if (!one.parcel.isStarted && nowMs < one.untilMs) break;
       one.parcel.started();
       this.#streaming.shift();
     }
     this.dueMs = Math.min(this.dueMs, this.#streaming.first?.untilMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  #serve(nowMs: number, stragglers: Stragglers): void {
+    const queued = this.#byPacket.size;
+    stragglers.proceed(nowMs);
+    this.dueMs = Math.min(this.dueMs, this.#byPacket.size > queued ? nowMs : stragglers.dueMs);
+    if (stragglers.isIdle) this.stragglers = undefined;
   }
 
   #start(nowMs: number, startsMax: number): void {
@@ -203,10 +213,7 @@ export class Outgoing {
       this.#port.progress(Math.round((data.length * ++done) / total), data.length);
       if (done < total) return;
       const id = idOf(this.#bootId ?? 0, firstCount);
-      this.#port.uploaded(id, data);
-      this.ask({ kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(id) }, REPORT_MS, (tally) =>
-        this.#settle(parcel, tally),
-      );
+      this.#askWhoHas(id, REPORT_MS, (tally) => this.#settle(parcel, tally));
       // Admit the next ordered message only now: receivers wait only a few seconds for an earlier message, and an
       // upload may take minutes.
       this.#admitNextAfter(parcel);
@@ -218,12 +225,28 @@ export class Outgoing {
         parcel.started();
       }
       const part = encodePart(data, firstCount, sent++);
-      this.#begin({ id: this.#nextId(), data: part, wantsReport: true, isPart: true, place }, onPartDone);
+      if (sent === total) this.#port.uploaded(idOf(this.#bootId ?? 0, firstCount), data);
+      this.stragglers ??= this.#newStragglers();
+      const message = { id: this.#nextId(), data: part, wantsReport: true, isPart: true, place };
+      this.stragglers.send(message, sent === 1, onPartDone);
       return sent === total;
     };
   }
 
-  #begin(message: OwnMessage, finished: (tally: Tally) => void): void {
+  #newStragglers(): Stragglers {
+    return new Stragglers(this.#parts, {
+      nowMs: this.#port.nowMs,
+      poll: (id, timeoutMs, finished) => this.#askWhoHas(id + ASKED_PART, timeoutMs, finished),
+      sendOnTree: (part, done) => this.#begin(part, done),
+    });
+  }
+
+  #askWhoHas(text: string, timeoutMs: number, finished: (tally: Tally) => void): void {
+    this.ask({ kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(text) }, timeoutMs, finished);
+  }
+
+  /** Returns a function that takes the message out of its window before it is finished. */
+  #begin(message: OwnMessage, finished: (tally: Tally) => void): () => void {
     const nowMs = this.#port.nowMs();
     const forwarder = this.#port.begin(message);
     const { length } = message.data;
@@ -231,16 +254,17 @@ export class Outgoing {
       length > PACKET_BYTES_MAX
         ? (message.isPart ? this.#partWindow : this.#streamWindow).take(nowMs, length)
         : this.#packetWindow.take(nowMs, forwarder.fanout, message.isRequest === true);
-    const free = (isClean: boolean): void => {
+    const free = (isClean = false): void => {
       release?.(this.#port.nowMs(), isClean);
       release = undefined;
       forwarder.onStragglers = undefined;
     };
-    if (!message.isRequest && !message.isPart) forwarder.onStragglers = () => free(false);
+    if (!message.isRequest && !message.isPart) forwarder.onStragglers = free;
     forwarder.ask(0, (tally) => {
       free(tally.silent === 0);
       finished(tally);
     });
+    return free;
   }
 
   #admitNextAfter({ isOrdered }: Parcel): void {

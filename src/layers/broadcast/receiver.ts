@@ -8,10 +8,11 @@ import { combinedOf } from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
 import type { Forwarder } from './forwarder.ts';
 import { BroadcastHistory } from './history.ts';
+import { ID_BYTES } from './id.ts';
 import type { TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
-import { ASKED, type TreeRequest } from './request.ts';
+import { ASKED, ASKED_PART, type TreeRequest } from './request.ts';
 import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
 /** The program's answer to a request that it received as an event. */
@@ -160,7 +161,7 @@ export class BroadcastReceiver {
     if (request.requestKind === ASKED.members) this.#conclude(forwarder, ownList(nowMs, this.#port.view));
     else if (request.requestKind === ASKED.message) {
       const id = textOf(request.text);
-      const isDelivered = origin === this.#port.self.name || this.#assembly.finished(id)?.isDelivered;
+      const isDelivered = origin === this.#port.self.name || this.#has(id);
       if (isDelivered === undefined) this.#awaited.set(id, forwarder);
       else this.#confirm(forwarder, isDelivered);
     } else {
@@ -174,6 +175,12 @@ export class BroadcastReceiver {
       const question = { kind: 'question', id: forwarder.number, hasTopic: this.#delivery.hasTopics } as const;
       this.#port.report(question, this.#port.find(origin)?.name, request.text.slice());
     }
+  }
+
+  /** Answers a request of the kind `message`; undefined when the answer has to wait for the message. */
+  #has(text: string): boolean | undefined {
+    if (text.slice(ID_BYTES) === ASKED_PART) return this.#history?.has(text.slice(0, ID_BYTES));
+    return this.#assembly.finished(text)?.isDelivered;
   }
 
   /** Gives the forwarder this member's own answer to a request. */

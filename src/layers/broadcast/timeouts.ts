@@ -1,5 +1,6 @@
 import type { LayerView, MemberRef } from '../../protocol/layer.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
+import { PARTS_MAX } from './windows.ts';
 
 /** MIN_MS is the shortest ack timeout. FIRST_MS is the ack timeout until a round trip has been measured. */
 const MIN_MS = 10;
@@ -22,6 +23,8 @@ export class Timeouts {
   readonly #view: LayerView;
   readonly #near = new RoundTrips();
   #far: RoundTrips | undefined;
+  /** How long recent parts have taken from their origin to their first delegate, the latest last. */
+  readonly #handOversMs: number[] = [];
   #measured = 0;
   #slowestStreamMs = 0;
   /** Per member: the arrival time of its last answer, and the send time of the latest message that it has answered. */
@@ -68,6 +71,16 @@ export class Timeouts {
     }
     this.#measured++;
     this.#near.add(ms);
+  }
+
+  /** How long a full window of parts takes to its first delegates, judged by the median of the recent parts. */
+  get handOverMs(): number {
+    const sorted = this.#handOversMs.toSorted((a, b) => a - b);
+    return PARTS_MAX * (sorted[sorted.length >> 1] ?? Number.POSITIVE_INFINITY);
+  }
+
+  noteHandOver(ms: number): void {
+    if (this.#handOversMs.push(ms) > PARTS_MAX) this.#handOversMs.shift();
   }
 
   noteStream(ms: number): void {
