@@ -13,9 +13,9 @@ import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
 
-const ROUND_MS = 600;
+const ROUND_MS = 800;
 /** Rounds that do not count. V8 needs some thousand messages to compile their path, as in any running service. */
-const WARM_UP_ROUNDS = 2;
+const WARM_UP_ROUNDS = 4;
 /** A round that has not ended after this time has lost a message, ms. */
 const LIMIT_MS = 60_000;
 

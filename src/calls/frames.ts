@@ -90,7 +90,8 @@ export class FrameWriter {
     for (let frame = this.#frames.first; frame; frame = this.#frames.first) {
       if (this.#at === 0 && left < FRAME_HEAD_BYTES) break;
       const length = lengthOf(frame);
-      const [from, to] = [this.#at, Math.min(length, this.#at + left)];
+      const from = this.#at;
+      const to = Math.min(length, from + left);
       if (from === 0) pieces.push(headerOf(frame, length - FRAME_HEAD_BYTES));
       addPart(pieces, frame.body, FRAME_HEAD_BYTES, from, to);
       if (frame.tail) addPart(pieces, frame.tail, FRAME_HEAD_BYTES + frame.body.length, from, to);
@@ -125,8 +126,16 @@ function headerOf({ kind, service, id }: Frame, length: number): Uint8Array {
  * frame, and begins at the frame's offset `start`.
  */
 function addPart(pieces: Uint8Array[], bytes: Uint8Array, start: number, from: number, to: number): void {
-  const [first, end] = [Math.max(0, from - start), Math.min(bytes.length, to - start)];
+  const first = Math.max(0, from - start);
+  const end = Math.min(bytes.length, to - start);
   if (end > first) pieces.push(end - first === bytes.length ? bytes : bytes.subarray(first, end));
+}
+
+/** Creating a DataView would cost more than reading a record's few headers. */
+function u32At(bytes: Uint8Array, at: number): number {
+  let value = 0;
+  for (let i = 0; i < 4; i++) value = value * 256 + (bytes[at + i] as number);
+  return value;
 }
 
 /** Reads frames from the data of records. Its memory grows only with the bytes that have arrived. */
@@ -137,14 +146,13 @@ export class FrameReader {
 
   /** Passes on each complete frame; its body may be a view of `data`. Returns false for malformed input. */
   push(data: Uint8Array, onFrame: (frame: Frame) => void): boolean {
-    const view = new DataView(data.buffer, data.byteOffset, data.length);
     let at = this.#continue(data, onFrame);
     while (at < data.length) {
       if (data.length - at < FRAME_HEAD_BYTES) return false;
       const kind = data[at] as number;
       const service = data[at + 1] as number;
-      const id = view.getUint32(at + 2);
-      const length = view.getUint32(at + 6);
+      const id = u32At(data, at + 2);
+      const length = u32At(data, at + 6);
       if (kind > FRAME.goodbye || length > FRAME_BYTES_MAX) return false;
       const body = data.subarray(at + FRAME_HEAD_BYTES, at + FRAME_HEAD_BYTES + length);
       at += FRAME_HEAD_BYTES + length;

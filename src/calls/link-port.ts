@@ -1,4 +1,5 @@
 import type { Address } from '../util/address.ts';
+import { SHARED_BYTES_MAX } from '../util/bytes.ts';
 
 /**
  * A link is a persistent stream from one member to another. It has two halves: its socket and encryption
@@ -7,7 +8,7 @@ import type { Address } from '../util/address.ts';
  */
 
 /** Maximum number of payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
-export const RECORD_DATA_BYTES = 256 * 1024;
+export const RECORD_DATA_BYTES = SHARED_BYTES_MAX;
 /** The flow-control window: bytes that may be sent and not yet consumed by the receiver's application thread. */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Maximum number of links that a member opens, and of those that it accepts. */

@@ -380,7 +380,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       hasExtensions: this.#settings.tuning.extensions !== false,
       queueBytes: this.#settings.publishQueueBytes,
       warn: this.#warn,
-      queue: (events, taken) => this.#slices.defer(events, taken, PUBLISH_LANE),
+      queue: (events, taken, later) => this.#slices.defer(events, taken, PUBLISH_LANE, later),
       sendReliable: (member, frame) => this.#send(member, frame, true, true),
     });
     return this.#openPubSub;

@@ -93,8 +93,9 @@ export class Inlet implements TopicLinkOwner {
     this.#host.port.deliver(this.link.member, chunk, count, () => {
       // The listeners have got copies.
       if (fillsRecord) releaseRecord(chunk);
+      const wasBehind = this.link.isBehind;
       this.#count(-length);
-      this.link.flush();
+      if (wasBehind) this.link.flush();
     });
     return true;
   }

@@ -88,7 +88,9 @@ export class Publisher implements RemoteHost {
     if (!this.#isFlushPlanned) return;
     this.publishedMs = this.port.clock.now();
     if (this.#end === 0) return;
-    const [buffer, end, staged] = [this.#buffer, this.#end, this.#staged];
+    const buffer = this.#buffer;
+    const end = this.#end;
+    const staged = this.#staged;
     // A chunk may wait for long, so it must not keep much more memory alive than it is counted for.
     const isGivenAway = 2 * end >= buffer.length;
     const whole = isGivenAway ? buffer.subarray(0, end) : buffer.slice(0, end);

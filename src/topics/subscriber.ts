@@ -1,5 +1,5 @@
 import type { LinkListener } from '../calls/raw-links.ts';
-import { backoffMs } from '../util/backoff.ts';
+import { Backoff } from '../util/backoff.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import { Inlet, type InletHost } from './inlet.ts';
 import type { TopicsPort } from './port.ts';
@@ -29,7 +29,7 @@ export class Subscriber implements InletHost {
   #sinceMs = Number.POSITIVE_INFINITY;
   #syncId = 0;
   #isSyncPlanned = false;
-  #failures = 0;
+  readonly #renotify = new Backoff(RENOTIFY, () => this.port.random());
   #cancelIdle: (() => void) | undefined;
   #cancelRetry: (() => void) | undefined;
 
@@ -174,9 +174,9 @@ export class Subscriber implements InletHost {
       this.#index.size > 0 && this.#dismissed.size > 0
         ? this.port.members().filter((member) => this.#dismissed.has(member))
         : [];
-    if (due().length === 0) this.#failures = 0;
+    if (due().length === 0) this.#renotify.reset();
     else
-      this.#cancelRetry ??= this.port.clock.after(backoffMs(RENOTIFY, ++this.#failures, this.port.random()), () => {
+      this.#cancelRetry ??= this.port.clock.after(this.#renotify.next(), () => {
         this.#cancelRetry = undefined;
         this.#notify(due());
       });

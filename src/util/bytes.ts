@@ -133,10 +133,13 @@ export function textOfLatin1(bytes: string): string {
   return /^[\0-\x7f]*$/.test(bytes) ? bytes : textOf(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
 }
 
+/** The longest message that can share its buffer with others. */
+export const SHARED_BYTES_MAX = 256 * 1024;
+
 /**
  * Returns bytes that a program may keep, change and transfer. A message shares its buffer with the others of its batch,
  * and the engine may still forward it. A message too long for a batch or a link's record has a buffer of its own.
  */
 export function ownBytes(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
-  return end - start > 256 * 1024 ? bytes.subarray(start, end) : bytes.slice(start, end);
+  return end - start > SHARED_BYTES_MAX ? bytes.subarray(start, end) : bytes.slice(start, end);
 }

@@ -24,8 +24,8 @@ export class RateCounter {
   }
 
   #advance(nowMs: number): void {
+    if (nowMs - this.#beganMs < this.#periodMs) return;
     const periods = Math.floor((nowMs - this.#beganMs) / this.#periodMs);
-    if (periods === 0) return;
     this.#previous = periods === 1 ? this.#current : 0;
     this.#current = 0;
     this.#beganMs += periods * this.#periodMs;

@@ -121,12 +121,14 @@ export class RecordWriter {
   readonly #keys: LinkKeys;
   readonly #aad: Uint8Array;
   readonly #head: DataView;
+  readonly #headBytes: Uint8Array;
   #sequence = 0;
 
   constructor(keys: LinkKeys, senderNonce: Uint8Array, receiverNonce: Uint8Array) {
     this.#keys = keys;
     this.#aad = concatBytes([new Uint8Array(HEAD_BYTES), senderNonce, receiverNonce]);
     this.#head = new DataView(this.#aad.buffer);
+    this.#headBytes = this.#aad.subarray(0, HEAD_BYTES);
   }
 
   write(flags: number, credit: number, pieces: readonly Uint8Array[]): Uint8Array {
@@ -140,7 +142,7 @@ export class RecordWriter {
     head.setUint32(1, length);
     head.setFloat64(5, this.#sequence++);
     head.setUint32(13, credit);
-    out.set(this.#aad.subarray(0, HEAD_BYTES));
+    out.set(this.#headBytes);
     if (key) encryptPiecesInto(out, HEAD_BYTES, key, nonces, pieces, this.#aad);
     else concatBytes(pieces, out.subarray(HEAD_BYTES));
     return out;

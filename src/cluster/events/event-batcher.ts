@@ -25,6 +25,7 @@ export class EventBatcher<T> {
   readonly #lanes: Fifo<Batch<T>>[] = [];
   #current: Batch<T> | undefined;
   #soon = (run: () => void): void => this.#clock.soon(run);
+  #batches = 0;
   #endMs = 0;
   #scheduled = false;
   #isHeld: boolean;
@@ -46,12 +47,13 @@ export class EventBatcher<T> {
     if (!this.#scheduled && !this.#isHeld) outsideRequests(this.#turn);
   }
 
-  /** Like push(), for a caller that must not be interrupted by a listener. */
-  defer(events: readonly T[], taken: () => void, lane: number): void {
+  /** Like push(), for a caller that must not be interrupted by a listener. `later` replaces the next turn. */
+  defer(events: readonly T[], taken: () => void, lane: number, later?: (run: () => void) => void): void {
     this.#add(events, taken, lane);
     if (this.#scheduled || this.#isHeld) return;
     this.#scheduled = true;
-    this.#soon(this.#turn);
+    if (later) later(() => outsideRequests(this.#turn));
+    else this.#soon(this.#turn);
   }
 
   release(): void {
@@ -69,28 +71,31 @@ export class EventBatcher<T> {
 
   /** Resolves when everything pushed so far has been delivered. */
   drained(): Promise<void> {
-    if (!this.#lanes.some(({ size }) => size > 0)) return Promise.resolve();
+    if (this.#batches === 0) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   #add(events: readonly T[], taken: () => void, lane: number): void {
     while (this.#lanes.length <= lane) this.#lanes.push(new Fifo());
     this.#lanes[lane]?.push({ events, taken, at: 0 });
+    this.#batches++;
   }
 
   readonly #turn = (): void => {
     this.#scheduled = true;
     try {
-      for (const lane of this.#lanes) {
-        if (lane.size > 0) this.#deliverSlice(lane);
+      for (let i = 0; i < this.#lanes.length; i++) {
+        const lane = this.#lanes[i] as Fifo<Batch<T>>;
+        if (lane.size === 0) continue;
+        this.#deliverSlice(lane);
         if (this.#lanes[0]?.size) break;
       }
     } finally {
       // This is in `finally`, so that the remaining events are delivered even when a listener has thrown.
-      if (this.#lanes.some(({ size }) => size > 0)) this.#soon(this.#turn);
+      if (this.#batches > 0) this.#soon(this.#turn);
       else {
         this.#scheduled = false;
-        for (const resolve of this.#waiting.splice(0)) resolve();
+        if (this.#waiting.length > 0) for (const resolve of this.#waiting.splice(0)) resolve();
       }
     }
   };
@@ -101,7 +106,9 @@ export class EventBatcher<T> {
       const slice = batch.events.slice(batch.at, batch.at + left);
       this.#current = batch;
       left = slice.every(this.#deliverInTime) ? left - slice.length : 0;
-      if (batch.at === batch.events.length) lane.shift()?.taken();
+      if (batch.at < batch.events.length) continue;
+      this.#batches--;
+      lane.shift()?.taken();
     }
     this.#current = undefined;
   }

@@ -41,7 +41,7 @@ export interface PubSubParts {
   readonly hasExtensions: boolean;
   readonly queueBytes: number | undefined;
   readonly warn: MapWarning;
-  queue(events: readonly (GossipEvent | Published)[], taken: () => void): void;
+  queue(events: readonly (GossipEvent | Published)[], taken: () => void, later?: (run: () => void) => void): void;
   sendReliable(member: string, frame: Uint8Array): Promise<unknown>;
 }
 
@@ -179,11 +179,11 @@ export class PubSub implements TopicsPort {
     return this.#prng.unit();
   }
 
-  afterTask(run: () => void): void {
+  readonly afterTask = (run: () => void): void => {
     const { bridge } = this.#parts;
     if (bridge.nextPass) bridge.nextPass(run);
     else nextTick(run);
-  }
+  };
 
   members(): string[] {
     const all = this.#parts.bridge.members();
@@ -194,7 +194,9 @@ export class PubSub implements TopicsPort {
 
   deliver(from: string, chunk: Uint8Array, count: number, taken: () => void): void {
     this.#lastGap = undefined;
-    this.#parts.queue(new Array<Published>(count).fill({ type: 'published', from, chunk, at: 0 }), taken);
+    // Our own messages wait for the next turn, or a listener that publishes could starve the event loop.
+    const later = from === this.name ? undefined : this.afterTask;
+    this.#parts.queue(new Array<Published>(count).fill({ type: 'published', from, chunk, at: 0 }), taken, later);
   }
 
   gap(reason: 'loss' | 'overflow'): void {

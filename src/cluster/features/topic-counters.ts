@@ -66,13 +66,13 @@ export class TopicCounters {
   sent(topic: string): void {
     const nowMs = this.#now();
     this.#all.send(nowMs);
-    if (!this.#notesFirst(topic, 'send')) this.#of(topic).send(nowMs);
+    (this.#byTopic.get(topic) ?? this.#admit(topic, 'send'))?.send(nowMs);
   }
 
   received(topic: string): void {
     const nowMs = this.#now();
     this.#all.receive(nowMs);
-    if (!this.#notesFirst(topic, 'receive')) this.#of(topic).receive(nowMs);
+    (this.#byTopic.get(topic) ?? this.#admit(topic, 'receive'))?.receive(nowMs);
   }
 
   gap(topic: string): void {
@@ -95,11 +95,11 @@ export class TopicCounters {
     ];
   }
 
-  #notesFirst(topic: string, kind: 'send' | 'receive'): boolean {
-    if (this.#byTopic.size < COUNTED_MAX / 2 || this.#byTopic.has(topic) || this.#firsts.has(topic)) return false;
+  #admit(topic: string, kind: 'send' | 'receive'): Counts | undefined {
+    if (this.#byTopic.size < COUNTED_MAX / 2 || this.#firsts.has(topic)) return this.#of(topic);
     if (this.#firsts.size >= COUNTED_MAX) this.#firsts.clear();
     this.#firsts.set(topic, kind);
-    return true;
+    return undefined;
   }
 
   #of(topic: string): Counts {

@@ -201,7 +201,7 @@ export class Asker {
       this.onAnswer(ask.id, to, Uint8Array.of(OUTCOME.unable));
       return 0;
     }
-    const dueMs = nowMs + backoffMs(REPEAT, Math.max(1, attempts + 2 - STEADY_ATTEMPTS), 0);
+    const dueMs = nowMs + backoffMs(REPEAT, attempts + 2 - STEADY_ATTEMPTS, 0);
     const at = this.#repeats.findLastIndex((other) => other.dueMs <= dueMs) + 1;
     this.#repeats.splice(at, 0, { ask, to, dueMs, attempts: attempts + 1 });
     return ask.data.length > PACKET_DATA_MAX ? STREAM_WEIGHT : 1;
