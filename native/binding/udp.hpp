@@ -11,6 +11,7 @@
 //   useTable(row, table)                              lets the fast path use this member table for a heartbeat row
 //   useSeal(cipher, header, label, nonces)            tells the fast path how datagrams are sealed
 //                                                     (NativeUdpSocket in src/transport/native.ts)
+//   addLeasePing(ip, port, start, cell), startLeasePings(firstMs, everyMs, offsetMs, seed), stopLeasePings()
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kEventClosed) follows when it is done
 //
@@ -118,6 +119,39 @@ class UdpSocket : public Handle<UdpSocket> {
     } else if (unwrap<AesGcm>(info.Env(), info[0], addon_data(info)) != nullptr && cipher_.set(info, 0, "cipher")) {
       fast_path().use_seal(cipher_->cipher(), header, label, nonces);
     }
+    return info.Env().Undefined();
+  }
+
+  Napi::Value add_lease_ping(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const auto ip = args.bytes(0, "ip");
+    if (!args.failed() && ip.size() != 4 && ip.size() != 16) args.reject("ip", "4 or 16 bytes");
+    const uint32_t port = args.u32(1, "port");
+    if (port > 65535) args.reject("port", "at most 65535");
+    const auto start = args.bytes(2, "start");
+    const auto cell = args.bytes(3, "cell");
+    if (!args.failed() && (cell.size() != 8 || reinterpret_cast<uintptr_t>(cell.data()) % 8 != 0))
+      args.reject("cell", "8 aligned bytes");
+    if (args.failed()) return {};
+    lease_cells_.push_back(Napi::Persistent(info[3].As<Napi::Object>()));
+    fast_path().leases.add(ip, static_cast<uint16_t>(port), start, reinterpret_cast<int64_t*>(cell.data()));
+    return info.Env().Undefined();
+  }
+
+  Napi::Value start_lease_pings(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const double first_ms = args.f64(0, "firstMs");
+    const uint32_t every_ms = args.u32(1, "everyMs");
+    const double offset_ms = args.f64(2, "offsetMs");
+    const uint32_t seed = args.u32(3, "seed");
+    if (args.failed()) return {};
+    fast_path().leases.start(first_ms, every_ms, offset_ms, seed);
+    return plan_heartbeats(info);
+  }
+
+  Napi::Value stop_lease_pings(const Napi::CallbackInfo& info) {
+    fast_path().leases.stop();
+    lease_cells_.clear();
     return info.Env().Undefined();
   }
 
@@ -248,11 +282,11 @@ class UdpSocket : public Handle<UdpSocket> {
     void plan() {
       uv_update_time(loop);
       // The loop's clock is rounded down, so without the extra ms the timer could fire too early.
-      uv_timer_start(timer, &on_timer, heartbeats.wait_ms() + 1, 0);
+      uv_timer_start(timer, &on_timer, heartbeats.wait_ms(owner->fast_path_.get()) + 1, 0);
     }
 
     void tend() {
-      const bool is_alarm = heartbeats.tend();
+      const bool is_alarm = heartbeats.tend(owner->fast_path_.get());
       plan();
       if (is_alarm) notify(kEventAlarm);
     }
@@ -343,6 +377,7 @@ class UdpSocket : public Handle<UdpSocket> {
   std::vector<HandleRef<MemberTable>> tables_;
   HandleRef<AesGcm> cipher_;
   Napi::ObjectReference nonces_;
+  std::vector<Napi::ObjectReference> lease_cells_;
 };
 
 inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {
@@ -355,6 +390,9 @@ inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {
        UdpSocket::method<&UdpSocket::keep_heartbeats>("keepHeartbeats"),
        UdpSocket::method<&UdpSocket::plan_heartbeats>("planHeartbeats"),
        UdpSocket::method<&UdpSocket::use_table>("useTable"), UdpSocket::method<&UdpSocket::use_seal>("useSeal"),
+       UdpSocket::method<&UdpSocket::add_lease_ping>("addLeasePing"),
+       UdpSocket::method<&UdpSocket::start_lease_pings>("startLeasePings"),
+       UdpSocket::method<&UdpSocket::stop_lease_pings>("stopLeasePings"),
        UdpSocket::method<&UdpSocket::close>("close")});
 }
 

@@ -66,9 +66,14 @@ class Heartbeats {
     return outcome;
   }
 
-  /// Sends the heartbeats that are due. Returns true if an incoming heartbeat is overdue, or if this call is late (see
+  /// Sends the heartbeats and lease pings that are due. Returns true if an incoming heartbeat is overdue, or if this call is late (see
   /// HeartbeatTable::tend()).
-  bool tend() {
+  bool tend(ReceiveFastPath* fast_path) {
+    if (fast_path != nullptr) {
+      fast_path->poll_leases(now(), [this](const kernels::Datagram& ping) {
+        if (ping.bytes.size() <= heartbeat_table_.packet_bytes()) add(0, ping);
+      });
+    }
     const bool is_alarm = heartbeat_table_.tend(
         std::floor(now()), [this](uint32_t row, const kernels::Datagram& datagram) { add(row, datagram); });
     flush();
@@ -76,9 +81,10 @@ class Heartbeats {
   }
 
   /// Time until the next tend(), at most an hour.
-  uint64_t wait_ms() const {
+  uint64_t wait_ms(const ReceiveFastPath* fast_path) const {
     constexpr double kHourMs = 3'600'000;
-    const double ms = heartbeat_table_.get(kernels::heartbeat_header::wake_ms) - now();
+    const double wake_ms = heartbeat_table_.get(kernels::heartbeat_header::wake_ms);
+    const double ms = (fast_path == nullptr ? wake_ms : std::min(wake_ms, fast_path->leases.due_ms())) - now();
     return ms > 0 ? static_cast<uint64_t>(std::ceil(std::min(ms, kHourMs))) : 0;
   }
 

@@ -2,7 +2,7 @@
 //
 // It decrypts a datagram and then does one of three things: it accepts a heartbeat whose digest has changed, answers a
 // plain ping (see is_plain_ping()), or lets the member table merge updates. For sockets without this fast path, Inbox
-// in src/protocol/inbox.ts does that work.
+// in src/protocol/inbox.ts does that work. It also sends and confirms lease pings, which only the addon does.
 //
 // Every other datagram is passed on to Inbox, together with its plaintext if it was decrypted here. Only Inbox rejects
 // and counts invalid datagrams.
@@ -16,6 +16,7 @@
 #include "../kernels/member_table.hpp"
 #include "../kernels/packet_codec.hpp"
 #include "aes_gcm.hpp"
+#include "lease_pings.hpp"
 #include "nonces.hpp"
 
 namespace hearsay::io {
@@ -81,6 +82,10 @@ class ReceiveFastPath {
     if (table == nullptr || !heartbeat_table.is_open(row, now_ms)) return Outcome::passed_on;
     const auto plain = open(datagram.bytes);
     if (plain.empty()) return Outcome::passed_on;
+    if (leases.take(datagram, plain)) {
+      heartbeat_table.count_finished(row, datagram.bytes.size(), 0);
+      return Outcome::finished;
+    }
     const bool is_ping = plain[0] == message::ping;
     if (const auto digest = is_ping ? heartbeat_table.renew(row, now_ms, datagram, plain) : std::nullopt)
       return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_updates;
@@ -95,7 +100,8 @@ class ReceiveFastPath {
                                                 datagram.ip, datagram.port)) {
         return Outcome::passed_on;
       }
-      const auto ack = sealed_ack(heartbeat_table.standing_ack(row), ping.number);
+      const auto ack = is_lease_ping(plain) ? sealed(kLeaseAckStart, ~ping.number)
+                                            : sealed(heartbeat_table.standing_ack(row), ping.number);
       if (ack.empty() || ack.size() > heartbeat_table.packet_bytes()) return Outcome::passed_on;
       heartbeat_table.count_finished(row, datagram.bytes.size(), ack.size());
       send(ack);
@@ -107,6 +113,17 @@ class ReceiveFastPath {
     heartbeat_table.count_finished(row, datagram.bytes.size(), 0);
     return table->rows().word(table::unread) == unread ? Outcome::finished : Outcome::has_updates;
   }
+
+  /// Calls `send` with each lease ping that is due.
+  template <typename Send>
+  void poll_leases(double now_ms, Send&& send) {
+    leases.poll(now_ms, [&](kernels::Datagram ping, uint32_t seq_no) {
+      ping.bytes = is_sealed_as_known_ ? sealed(ping.bytes, seq_no) : std::span<const uint8_t>{};
+      if (!ping.bytes.empty()) send(ping);
+    });
+  }
+
+  LeasePings leases;
 
  private:
   /// The size limit of a datagram on the fast path, bytes. It also applies after decompression, so that no datagram
@@ -140,9 +157,9 @@ class ReceiveFastPath {
     return plain;
   }
 
-  /// Builds the ack for a ping. `start` is an ack that was encoded in advance, up to its sequence number. This appends
-  /// `seq_no`, then frames and encrypts the result. Returns an empty span when the ping cannot be answered here.
-  std::span<const uint8_t> sealed_ack(std::span<const uint8_t> start, uint32_t seq_no) {
+  /// Builds an ack or a lease ping. `start` was encoded in advance, up to its sequence number. This appends
+  /// `seq_no`, then frames and encrypts the result. Returns an empty span when that cannot be done here.
+  std::span<const uint8_t> sealed(std::span<const uint8_t> start, uint32_t seq_no) {
     if (start.empty() || nonces_.size() != kNonceStateBytes) return {};
     ack_ = header_;
     if (cipher_ != nullptr) ack_.resize(ack_.size() + 1 + AesGcm::kNonceBytes, kUnpaddedVersion);

@@ -36,6 +36,7 @@ Bytes message_about_members(fuzz::Input& input) {
   const uint8_t kind = kinds[input.u8() % 3];
   const bool is_ping = kind == layout::message::ping;
   out = {kind, 0x86};
+  if (is_ping && input.u8() % 4 == 0) out = {kind, 0x87, 0xa2, 'H', 'q', 0xc3};
   number("Hs", input.u8());
   name("Node");
   name(is_ping ? "SourceNode" : "From");
@@ -71,6 +72,10 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   const auto fast_path = std::make_unique<io::ReceiveFastPath>();
   fast_path->use_table(0, &members.table);
   fast_path->use_seal(has_key ? &cipher : nullptr, label, label, nonces);
+  int64_t confirmed_ms = 0;
+  fast_path->leases.add(kIp, kPort, label, &confirmed_ms);
+  fast_path->leases.start(0, 1, 1, 0);
+  fast_path->poll_leases(1, [](const kernels::Datagram&) {});
   for (int steps = 0; steps < 64 && !input.done(); steps++) {
     const uint32_t style = input.u8();
     if (style % 8 == 0) members.act(input);

@@ -91,7 +91,7 @@ export class NodeDriver {
   /** Sets which members to probe from now on. Their confirmations renew the shard leases (see LeaseProbes). */
   renewLeases(request: LeaseRequest): void {
     if (this.#isStopped) return;
-    this.#leases ??= new LeaseProbes(this.engine, this.#world);
+    this.#leases ??= new LeaseProbes(this.engine, this.#world, this.#world.leaseOffload);
     this.#leases.renew(request);
   }
 

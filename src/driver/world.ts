@@ -1,4 +1,5 @@
 import type { GossipEvent } from '../protocol/base/types.ts';
+import type { LeaseOffload } from '../transport/lease-offload.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
@@ -19,6 +20,8 @@ export interface StreamJobs {
  * simulated network.
  */
 export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
+  /** @internal */
+  readonly leaseOffload?: LeaseOffload | undefined;
   readonly jobs: StreamJobs;
   /** Sends a datagram. The bytes are only valid during the call. */
   send(to: Address, bytes: Uint8Array): void;

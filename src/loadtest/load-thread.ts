@@ -121,12 +121,9 @@ export class LoadThread {
     this.#ports = ports;
     this.#sockets.ports = ports;
     const { index: first, nodes, threads } = this.#input;
-    // V8 collects the whole heap after every 64 MB of new buffers. So make all tables first, while the heap is small.
-    const all: EngineKernels[] = [];
-    for (let index = first; index < nodes; index += threads) all.push(this.#makeKernels(index, 0, all[0]));
     this.#keepHeartbeats();
-    for (const [i, kernels] of all.entries()) {
-      const node = this.#startEngine(first + i * threads, 0, kernels);
+    for (let index = first; index < nodes; index += threads) {
+      const node = this.#startEngine(index, 0, this.#makeKernels(index, 0, this.#nodes[0]?.kernels));
       this.#nodes.push(node);
       this.#byIndex[node.index] = node;
     }
@@ -178,7 +175,14 @@ export class LoadThread {
 
   #makeKernels(index: number, seed: number, shared: EngineKernels | undefined): EngineKernels {
     const rngSeed = this.#rngSeed(index, seed);
-    return this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: this.#input.nodes, ...shared });
+    // V8 collects the whole heap after every 64 MB of new buffers, unless they are shared memory.
+    return this.#backend.createEngineKernels({
+      rngSeed,
+      compact: true,
+      shared: true,
+      maxMembers: this.#input.nodes,
+      ...shared,
+    });
   }
 
   #makeEngine(index: number, seed: number, kernels: EngineKernels): GossipEngine {

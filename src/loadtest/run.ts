@@ -78,10 +78,10 @@ const YOUNG_MB = 128;
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
-/** The rehearsal (see #rehearse()) kills extra nodes, called spares, in up to this many rounds. */
-const REHEARSAL_ROUNDS_MAX = 3;
-/** After this many spares V8 has compiled the code, and another round would only cost every node more work. */
-const SPARES_ENOUGH = 24;
+/** The rehearsal (see #rehearse()) kills extra nodes, called spares, in this many rounds. */
+const REHEARSAL_ROUNDS = 3;
+/** More spares per round would compile no further code, and only cost every node more work. */
+const SPARES_MAX = 8;
 /**
  * Each rehearsal round kills one spare node per this many regular nodes, rounded down. A cluster below this size
  * deliberately gets no spares: confirming a death takes a majority, and dead spares would make that harder to reach.
@@ -96,6 +96,7 @@ const BACKLOG_MS_MAX = 60_000;
  * and collect all of it at each. `resourceLimits` has no initial sizes.
  */
 function sizeHeaps(nodesPerThread: number): void {
+  if (nodesPerThread * BYTES_PER_NODE > YOUNG_MB * 2 ** 20) setFlagsFromString(`--min-semi-space-size=${YOUNG_MB / 4}`);
   setFlagsFromString(`--initial-old-space-size=${Math.ceil(64 + (nodesPerThread * BYTES_PER_NODE * 1.5) / 2 ** 20)}`);
 }
 
@@ -177,8 +178,11 @@ class LoadFleet implements Stage {
     this.#options = options;
     this.nodes = options.nodes;
     const { nodes, rehearse, scenario } = options;
-    this.#spares = rehearse && !scenario.rehearse && !scenario.startsAlone ? Math.floor(nodes / NODES_PER_SPARE) : 0;
-    this.#killedNodes = new KilledNodes(nodes + this.#rounds * this.#spares, new Prng(options.seed));
+    this.#spares =
+      rehearse && !scenario.rehearse && !scenario.startsAlone
+        ? Math.min(SPARES_MAX, Math.floor(nodes / NODES_PER_SPARE))
+        : 0;
+    this.#killedNodes = new KilledNodes(nodes + REHEARSAL_ROUNDS * this.#spares, new Prng(options.seed));
   }
 
   async run(): Promise<LoadTestReport> {
@@ -214,10 +218,6 @@ class LoadFleet implements Stage {
       ...processFacts(this.#cpu, measuredMs),
     });
     return { ...report, differences: differencesOf(report, this.#rehearses, Boolean(this.#options.zones)) };
-  }
-
-  get #rounds(): number {
-    return Math.min(REHEARSAL_ROUNDS_MAX, Math.ceil(SPARES_ENOUGH / this.#spares));
   }
 
   get #rehearses(): boolean {
@@ -326,7 +326,7 @@ class LoadFleet implements Stage {
     this.#awaited = 'a trial run that lets V8 compile the code';
     const { scenario } = this.#options;
     if (scenario.rehearse) await scenario.rehearse(this);
-    else for (let i = 0; i < this.#rounds; i++) await this.#killSpares(this.nodes + i * this.#spares);
+    else for (let i = 0; i < REHEARSAL_ROUNDS; i++) await this.#killSpares(this.nodes + i * this.#spares);
     this.#broadcasts = 0;
     this.#killedNodes.reset();
     this.#trace.length = 0;

@@ -1,5 +1,5 @@
 // What the engine offers to hearsay's own layers, beyond the public LayerPort.
-import type { Layer, LayerKind, LayerPort } from './layer.ts';
+import type { Layer, LayerKind, LayerPort, MemberRef } from './layer.ts';
 
 /**
  * What a built-in layer reports to its Cluster. The sender and the payload are in the enclosing GossipEvent.
@@ -53,6 +53,8 @@ export interface Host {
 
 export interface BuiltInPort extends LayerPort {
   readonly host: Readonly<Host>;
+  /** Pings a member once. `done` gets this layer's part of the ack, which is empty if no ack has come. */
+  ping(member: MemberRef, done: (payload: Uint8Array) => void): void;
   report(feature: FeatureEvent, from?: string, payload?: Uint8Array, isBatch?: boolean): void;
 }
 

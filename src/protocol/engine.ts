@@ -23,6 +23,7 @@ import type {
   WatchTarget,
 } from './base/types.ts';
 import type { BuiltInKind, ProgramQueue } from './built-in.ts';
+import { PING_BYTES_MAX } from './detector/ping.ts';
 import { PAUSE_ALLOWANCES_MS } from './detector/timing.ts';
 import { fireTimer } from './fire-timer.ts';
 import type { Layer } from './layer.ts';
@@ -113,7 +114,7 @@ export class GossipEngine {
   /**
    * Call this after the driver has written the member table itself (preloadMembersLike()). Everything that depends
    * on the table is then calculated again, or copied from `like`: an engine of the same zone that has just made this call
-   * with the same rows. That saves a load test several scans of each of its tables.
+   * with the same rows. That saves a load test several scans of each of its tables. Such a copy starts idle.
    */
   tableWritten(nowMs: number, like?: GossipEngine): void {
     this.#advance(nowMs);
@@ -124,6 +125,7 @@ export class GossipEngine {
     this.#parts.fast?.leaders.forget(like && like.#parts.fast?.leaders);
     this.#parts.fast?.leaders.update();
     this.#parts.pushPull.scheduleRegularly(nowMs);
+    if (like) this.#parts.pace.startIdle(nowMs);
   }
 
   /** Handles one datagram; its bytes are copied. Returns false when there is nothing to poll afterwards. */
@@ -359,6 +361,19 @@ export class GossipEngine {
     this.#parts.inbox.flush(nowMs);
     const slot = this.#parts.members.find(bytesOf(name));
     return slot >= 0 && this.#parts.membership.giveUp(nowMs, slot);
+  }
+
+  /**
+   * The lease ping for a member (see LeaseOffload). With zones there is none: the addon's socket answers no pings
+   * there, and only our probes on links show whether a host of a lost zone may still renew its lease here.
+   * @internal
+   */
+  leasePing(name: string): { readonly to: Address; readonly start: Uint8Array } | undefined {
+    const { members, scope, self } = this.#parts;
+    const slot = members.find(bytesOf(name));
+    if (slot < 0 || !self.isFast || !members.isFastPeer(slot) || scope.isPart) return undefined;
+    const out = new Uint8Array(PING_BYTES_MAX);
+    return { to: members.address(slot), start: out.subarray(0, self.encodeLeasePing(out, bytesOf(name))) };
   }
 
   // What the driver has to do

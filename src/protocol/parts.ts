@@ -204,6 +204,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     sendOnSlices: (first, second) =>
       fast?.sendShared(timers.nowMs, first && unicast.tagged(first), unicast.tagged(second)),
     setChecksum: (id, checksum) => repair.setChecksum(timers.nowMs, id, checksum),
+    ping: (slot, report) => pings.send(timers.nowMs, members.nameBytes(slot), members.address(slot), 0, report),
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),
   };
   const layers = new Layers(context, carrier, zones);
@@ -302,6 +303,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     streams,
     pauses,
     phi,
+    pace,
     roundRobin,
     // The remaining fields are not read in every turn, so their order does not matter.
     acceptor,

@@ -1,10 +1,12 @@
 import { Confirmation, type Quorum } from '../calls/lease-port.ts';
 import type { ShardsPort } from './port.ts';
 
-/** Longest time between two checks of the leases, ms. */
+/** The time between two checks of a lease that is overdue or needs no quorum, ms. */
 const TICK_MS = 200;
 /** A lease with less time left than this has missed its regular renewal, ms. */
-const OVERDUE_MS = 750;
+const OVERDUE_MS = 700;
+/** Timers may fire a little early, ms. */
+const TIMER_SLACK_MS = 5;
 
 export const NOBODY: readonly Quorum[] = [];
 
@@ -33,7 +35,8 @@ export class Contacts {
 
   add(holder: Holder): void {
     this.#holders.set(holder, NOBODY);
-    this.#cancelTick ??= this.#port.clock.after(TICK_MS, () => this.#tick());
+    this.#cancelTick?.();
+    this.#cancelTick = this.#port.clock.after(0, () => this.#tick());
   }
 
   stop(): void {
@@ -67,16 +70,18 @@ export class Contacts {
 
   #tick(): void {
     const { clock } = this.#port;
-    let pauseMs = TICK_MS;
+    let pauseMs = Number.POSITIVE_INFINITY;
     let isOverdue = false;
     for (const [holder, quorums] of this.#holders) {
       const leftMs = Math.ceil(holder.tick() - clock.now());
-      if (leftMs > 0) pauseMs = Math.min(pauseMs, leftMs);
+      // A lease that is renewed on time is checked once per renewal.
+      const waitMs = Math.max(TICK_MS, leftMs - OVERDUE_MS + TIMER_SLACK_MS);
+      pauseMs = Math.min(pauseMs, waitMs, leftMs > 0 ? leftMs : waitMs);
       isOverdue ||= quorums.length > 0 && leftMs < OVERDUE_MS;
     }
     // When a lease is overdue, send the engine a new request even if nothing has changed. Each request carries our
     // current time, from which the engine estimates our clock. If the last request was delayed, that estimate is wrong,
-    // and a new request corrects it.
+    // and a new request corrects it. It also makes the engine fall back from pings to probes on links.
     this.update(isOverdue);
     this.#cancelTick = clock.after(pauseMs, () => this.#tick());
   }

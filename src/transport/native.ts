@@ -1,7 +1,8 @@
 import { hasNativeClass, loadNative, nativeClass } from '../kernels/native.ts';
+import type { LeaseOffload } from './lease-offload.ts';
 
 /** The batched UDP socket of the addon, as native/binding/udp.hpp exports it. */
-export interface NativeUdpSocket {
+export interface NativeUdpSocket extends LeaseOffload {
   port(): number;
   /** Receives a batch into the ring (udp-layout.ts). Returns the count, or -errno. */
   receive(ring: Uint8Array): number;

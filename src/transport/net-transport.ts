@@ -3,6 +3,7 @@ import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
 import { type Heartbeats, pollByTimer } from './heartbeat-timer.ts';
+import type { LeaseOffload } from './lease-offload.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
@@ -123,6 +124,11 @@ export class NetTransport implements Transport {
       if (this.#unrefed) this.unref();
       return this.#address;
     }
+  }
+
+  /** @internal */
+  get leaseOffload(): LeaseOffload | undefined {
+    return this.#packets instanceof BatchedSocket ? this.#packets.leaseOffload : undefined;
   }
 
   send(to: Address, bytes: Uint8Array): void {

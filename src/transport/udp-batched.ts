@@ -4,6 +4,7 @@ import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { Heartbeats } from './heartbeat-timer.ts';
+import type { LeaseOffload } from './lease-offload.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
 import {
   bindError,
@@ -109,6 +110,11 @@ export class BatchedSocket implements PacketSocket {
   /** True while the rest of a batch waits for the next delivery pass. The socket is not read meanwhile. */
   get hasUndelivered(): boolean {
     return this.#delivered < this.#received;
+  }
+
+  /** Available after useFastPath(). */
+  get leaseOffload(): LeaseOffload | undefined {
+    return this.#hasEnvelope ? this.#socket : undefined;
   }
 
   /** From now on the addon runs this heartbeat table. Call this after open(). */

@@ -113,6 +113,7 @@ const KEY = {
   layers: key(LAYERS_KEY),
   start: key(START_KEY),
   meta: key('Meta'),
+  lease: key('Hq'),
   nack: key('Nack'),
   name: key('Name'),
   node: key('Node'),
@@ -165,6 +166,15 @@ export function encodePing(
   extWord(w, ext);
   w.verbatim(KEY.node).raw(node).verbatim(KEY.seqNo).uint(seqNo).verbatim(from.bytes);
   return w.finish();
+}
+
+/** A ping that asks for the confirmation of a lease, up to the sequence number, which the addon's socket appends. */
+export function encodeLeasePing(out: Uint8Array, node: Uint8Array, ext: number, from: PingSource): number {
+  const w = writer.reset(out, 0).byte(MESSAGE.ping);
+  w.mapHeader(3 + (ext === 0 ? 0 : 1) + from.count);
+  w.verbatim(KEY.lease).bool(true);
+  extWord(w, ext);
+  return w.verbatim(KEY.node).raw(node).verbatim(from.bytes).verbatim(KEY.seqNo).finish();
 }
 
 export function encodeIndirectPing(out: Uint8Array, at: number, ping: IndirectPing): number {

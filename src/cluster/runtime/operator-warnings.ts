@@ -21,6 +21,8 @@ const CONFLICT_QUIET_MS = 30_000;
 const CONFLICTS_MAX = 256;
 /** Pause between two checks for rejected senders, ms. */
 const LOOK_MS = 500;
+/** Without the addon, the count of dropped packets costs a reading of the machine's whole socket table. */
+const OVERFLOW_LOOK_MS = 15_000;
 /**
  * The delay before a warning is given again with a changed text, ms. It starts at REPEAT_MS, and doubles up to
  * REPEAT_MAX_MS.
@@ -71,6 +73,7 @@ export class OperatorWarnings {
   /** True while no seed has answered, although one was asked. */
   #isWaiting = false;
   #nextLookMs = 0;
+  #nextOverflowLookMs = 0;
   /** The count of dropped messages when the last warning was given. */
   #dropped = 0;
   /** The most recently rejected sender for each REJECT code, as of our last check. */
@@ -201,6 +204,8 @@ export class OperatorWarnings {
       if (this.#noteMismatch(code, from)) this.#rejected[code] = from;
     }
     this.#checkDistance(engine);
+    if (nowMs < this.#nextOverflowLookMs) return;
+    this.#nextOverflowLookMs = nowMs + OVERFLOW_LOOK_MS;
     const dropped = overflowed();
     if (dropped === 0) return;
     const message =

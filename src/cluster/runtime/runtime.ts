@@ -325,6 +325,7 @@ export class NodeRuntime {
       ...systemClock(unref, !this.#shared),
       now: () => performance.now() - this.#startedMs,
       jobs: this.#jobs,
+      leaseOffload: (this.#transport as Partial<NetTransport>).leaseOffload,
       send: (to, bytes) => this.#transport.send(to, bytes),
       flush: () => this.#transport.flush(),
       connect: (to, timeoutMs, done) =>

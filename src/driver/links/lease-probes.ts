@@ -2,6 +2,8 @@ import { NO_BYTES } from '../../calls/frames.ts';
 import { Confirmation, type LeaseRequest, QUORUM_LEASE_MS, type Quorum, RENEW_MS } from '../../calls/lease-port.ts';
 import { SERVICE } from '../../calls/request.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { LeaseOffload } from '../../transport/lease-offload.ts';
+import { Backoff } from '../../util/backoff.ts';
 import { LINK } from '../../wire/link.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
@@ -14,21 +16,27 @@ import type { LinkWorld } from './peer-links.ts';
 const RETRY_MS = 200;
 /** Tolerance for timers that fire early, ms: a renewal counts as due this long before its time. */
 const EARLY_MS = 2;
+/** A member that has not confirmed a ping is probed on its link for this long. It may lack the addon, or be older. */
+const PING_AGAIN = { firstMs: 4000, maxMs: 600_000 };
 
 interface Contact {
   readonly published: Confirmation;
   /** When the latest confirmed probe was sent, by the engine's clock. */
   confirmedMs: number;
   isProbing: boolean;
+  readonly backoff: Backoff;
+  pingsFromMs: number;
 }
 
 /**
  * Renews the leases for all shard sets of this host, by probing other members. A probe is an empty record, which the
  * other engine confirms unless it has declared this member dead. Probes have links of their own, so that they never
- * queue behind data.
+ * queue behind data. While all goes well, the LeaseOffload takes over, and no JavaScript runs on either engine.
  */
 export class LeaseProbes {
   readonly #world: LinkWorld;
+  readonly #engine: GossipEngine;
+  readonly #offload: LeaseOffload | undefined;
   readonly #ends: EngineCalls;
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
@@ -39,18 +47,29 @@ export class LeaseProbes {
    */
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
+  /** The members that the offload pings. */
+  #offloaded: readonly Contact[] = [];
 
-  constructor(engine: GossipEngine, world: LinkWorld) {
+  constructor(engine: GossipEngine, world: LinkWorld, offload?: LeaseOffload) {
+    this.#engine = engine;
+    this.#offload = offload;
     this.#world = world;
     this.#ends = new EngineCalls(engine, world, LINK.layers, () => {});
   }
 
   renew({ nowMs, quorums, added }: LeaseRequest): void {
+    this.#endOffload();
     this.#offsetMs = Math.max(this.#offsetMs, nowMs - this.#world.now());
     const contacts = new Map<string, Contact>();
     for (const [member, memory] of added) {
       const published = new Confirmation(memory);
-      contacts.set(member, { published, confirmedMs: Number.NEGATIVE_INFINITY, isProbing: false });
+      contacts.set(member, {
+        published,
+        confirmedMs: Number.NEGATIVE_INFINITY,
+        isProbing: false,
+        backoff: new Backoff(PING_AGAIN, Math.random),
+        pingsFromMs: 0,
+      });
     }
     for (const member of quorums.flatMap(({ members }) => members))
       if (!contacts.has(member)) contacts.set(member, this.#contacts.get(member) as Contact);
@@ -60,6 +79,7 @@ export class LeaseProbes {
   }
 
   stop(): void {
+    this.#endOffload();
     this.#quorums = [];
     this.#cancelTimer?.();
     this.#ends.stop();
@@ -70,18 +90,46 @@ export class LeaseProbes {
     const nowMs = this.#world.now();
     const confirmedMs = (member: string): number => (this.#contacts.get(member) as Contact).confirmedMs;
     let dueMs = Number.POSITIVE_INFINITY;
+    const confirming = new Set<string>();
     for (const { members, needed } of this.#quorums) {
       if (members.length < needed) continue;
       const latestFirst = [...members].sort((a, b) => confirmedMs(b) - confirmedMs(a) || 0);
       const renewMs = confirmedMs(latestFirst[needed - 1] as string) + RENEW_MS;
+      for (const member of latestFirst.slice(0, needed)) confirming.add(member);
       const isUrgent = nowMs >= renewMs + RETRY_MS - 2 * EARLY_MS;
       if (mayProbe && nowMs >= renewMs - EARLY_MS)
         for (const member of isUrgent ? latestFirst : latestFirst.slice(0, needed)) this.#probe(member, nowMs);
-      dueMs = Math.min(dueMs, nowMs < renewMs - EARLY_MS ? renewMs : nowMs + RETRY_MS);
+      dueMs = Math.min(dueMs, nowMs < renewMs - EARLY_MS ? renewMs : (isUrgent ? nowMs : renewMs) + RETRY_MS);
     }
-    if (!mayProbe && dueMs <= nowMs + RETRY_MS) return;
+    const isRenewed = dueMs > nowMs + RETRY_MS + EARLY_MS;
+    if (!mayProbe && !isRenewed) return;
     this.#cancelTimer?.();
-    if (Number.isFinite(dueMs)) this.#cancelTimer = this.#world.after(dueMs - nowMs, () => this.#plan(true));
+    if (!Number.isFinite(dueMs) || (isRenewed && this.#startOffload([...confirming], dueMs))) return;
+    this.#cancelTimer = this.#world.after(dueMs - nowMs, () => this.#plan(true));
+  }
+
+  /** Returns false unless the offload can ping all of these members. */
+  #startOffload(members: readonly string[], firstMs: number): boolean {
+    const contacts = members.map((member) => this.#contacts.get(member) as Contact);
+    if (!this.#offload || contacts.some(({ pingsFromMs }) => firstMs < pingsFromMs)) return false;
+    const pings = members.flatMap((member) => this.#engine.leasePing(member) ?? []);
+    if (pings.length < members.length) return false;
+    for (const [i, { to, start }] of pings.entries())
+      this.#offload.addLeasePing(to.ip, to.port, start, new Uint8Array((contacts[i] as Contact).published.memory));
+    // A Confirmation holds its time plus one.
+    this.#offload.startLeasePings(firstMs, RENEW_MS, this.#offsetMs + 1, Math.floor(Math.random() * 2 ** 32));
+    this.#offloaded = contacts;
+    return true;
+  }
+
+  #endOffload(): void {
+    const nowMs = this.#world.now();
+    this.#offload?.stopLeasePings();
+    for (const contact of this.#offloaded) {
+      contact.confirmedMs = contact.published.sentMs - this.#offsetMs;
+      if (nowMs - contact.confirmedMs > RENEW_MS) contact.pingsFromMs = nowMs + contact.backoff.next();
+    }
+    this.#offloaded = [];
   }
 
   #probe(member: string, sentMs: number): void {
@@ -92,7 +140,7 @@ export class LeaseProbes {
     const request = calls.request(member, SERVICE.probes, NO_BYTES, (outcome) => {
       cancel();
       contact.isProbing = false;
-      if (!(outcome instanceof Uint8Array)) return;
+      if (!(outcome instanceof Uint8Array) || this.#offloaded.length > 0) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
       // If this confirmation has renewed the lease, the pending retry timer is no longer needed. Replanning replaces it

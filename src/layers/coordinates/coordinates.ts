@@ -1,4 +1,5 @@
-import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { BuiltInKind, BuiltInPort } from '../../protocol/built-in.ts';
+import type { Layer, MemberRef } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import type { AnyCommand, Command } from '../command.ts';
 import {
@@ -8,6 +9,7 @@ import {
   parseCoordinate,
   parseSerfCoordinate,
 } from './coordinate-message.ts';
+import { CoordinateFetcher } from './fetcher.ts';
 import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
 
 /** Maximum number of members whose coordinates are remembered. The ones that answered last are kept. */
@@ -16,8 +18,8 @@ export const COORDINATES_MAX = 16_384;
 /** After this many round trips our own coordinate has converged. */
 const SETTLING_TRIPS = 300;
 /**
- * If all members answer within NEAR_S seconds, there are no distances to learn. Our coordinate then counts as converged
- * early, after this many round trips.
+ * If most members answer within NEAR_S seconds, there is little to learn. Our coordinate then counts as converged
+ * early, after this many round trips. Once the program has asked for distances, that takes all members.
  */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
@@ -61,11 +63,14 @@ export interface CoordinatesCommands {
 }
 
 /**
- * Estimates the round trip between any two members (protocol §26). It costs no packets, because acks carry
- * the coordinate of the member that answers. `rtt` returns the estimate between `{ a, b }`, and `distances`
+ * Estimates the round trip between any two members (protocol §26). Acks carry the coordinate of the member that
+ * answers. A member probes at the full rate until its own coordinate has settled, and fetches the coordinates that it
+ * lacks when its program asks.
+ *
+ * `rtt` returns the estimate between `{ a, b }`, and `distances`
  * returns all known distances from here.
  */
-export const coordinates: LayerKind<undefined> = {
+export const coordinates: BuiltInKind = {
   id: 2,
   name: 'coordinates',
   limits: { bodyBytes: 0, perSecond: 0, answers: 0, ackBytes: COORDINATE_BYTES },
@@ -73,15 +78,17 @@ export const coordinates: LayerKind<undefined> = {
 };
 
 class Coordinates implements Layer {
-  readonly #port: LayerPort;
+  readonly #port: BuiltInPort;
   readonly #vivaldi: Vivaldi;
   /** The members' coordinates by name. The member that answered last is at the end. */
   readonly #places = new BoundedMap<string, Place>(COORDINATES_MAX);
+  /** Created when the program first asks. */
+  #fetcher: CoordinateFetcher | undefined;
   #trips = 0;
   /** Members whose last round trips were all longer than NEAR_S. Kept only until our coordinate has settled. */
   readonly #far = new Set<string>();
 
-  constructor(port: LayerPort) {
+  constructor(port: BuiltInPort) {
     this.#port = port;
     this.#vivaldi = new Vivaldi(() => port.random());
   }
@@ -94,9 +101,17 @@ class Coordinates implements Layer {
     return this.#places.get(name)?.isSerf ? encodeSerfCoordinate(this.#vivaldi.own) : undefined;
   }
 
-  wantsAck({ name }: MemberRef): boolean {
-    const isSettling = this.#trips < (this.#far.size > 0 ? SETTLING_TRIPS : NEAR_SETTLING_TRIPS);
-    return isSettling || (!this.#places.has(name) && this.#places.size < COORDINATES_MAX);
+  wantsAck(member: MemberRef): boolean {
+    const hasDistances = this.#far.size > (this.#fetcher ? 0 : this.#places.size / 2);
+    if (this.#trips < (hasDistances ? SETTLING_TRIPS : NEAR_SETTLING_TRIPS)) return true;
+    return this.#fetcher?.tried.has(member) === true && this.#lacks(member);
+  }
+
+  /** Coordinates of other zones are in a space of their own. */
+  #lacks(member: MemberRef): boolean {
+    const { self, zones } = this.#port;
+    if (member === self || this.#places.has(member.name) || this.#places.size >= COORDINATES_MAX) return false;
+    return zones?.zoneOf(member) === zones?.own;
   }
 
   acked(_: number, { name }: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void {
@@ -115,9 +130,23 @@ class Coordinates implements Layer {
 
   command(_: number, ...call: AnyCommand): void {
     const [name, args, answer] = call as Command<CoordinatesCommands>;
-    if (name === 'rtt') answer(this.#rttMs(args.a, args.b));
-    else if (name === 'places') answer(this.#allPlaces());
-    else answer(this.#distances());
+    const port = this.#port;
+    const wanted = name === 'rtt' ? [args.a, args.b].flatMap((one) => port.find(one) ?? []) : port.members();
+    // Distances would be wrong before our own coordinate has settled.
+    const missing = this.#trips < NEAR_SETTLING_TRIPS ? [] : wanted.filter((member) => this.#lacks(member));
+    this.#fetcher ??= new CoordinateFetcher(port, (member, payload) => this.#onFetched(member, payload));
+    this.#fetcher.fetch(missing, () => {
+      if (name === 'rtt') answer(this.#rttMs(args.a, args.b));
+      else if (name === 'places') answer(this.#allPlaces());
+      else answer(this.#distances());
+    });
+  }
+
+  /** These pings go in bursts, so their round trips are no samples. */
+  #onFetched(member: MemberRef, payload: Uint8Array): void {
+    const coordinate = parseCoordinate(payload);
+    if (coordinate === undefined) this.#port.refuse();
+    else if (this.#lacks(member)) this.#places.set(member.name, { coordinate, lately: [], isSerf: false });
   }
 
   #allPlaces(): Places {

@@ -2,7 +2,7 @@ import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { EXT, REPAIR_BIT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
-import { encodeAlive, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
+import { encodeAlive, encodeLeasePing, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
 import { senderTag } from '../../wire/sender-tag.ts';
 import type { LayerSetup } from '../layer.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
@@ -126,6 +126,11 @@ export class Self {
   /** Encodes a ping of ours to the member with this name. */
   encodePing(out: Uint8Array, at: number, seqNo: number, node: Uint8Array, digest?: Uint8Array): number {
     return encodePing(out, at, seqNo, node, this.ext, this.#source, digest);
+  }
+
+  /** @internal */
+  encodeLeasePing(out: Uint8Array, node: Uint8Array): number {
+    return encodeLeasePing(out, node, this.ext, this.#source);
   }
 
   /** Encodes our alive message with the given incarnation. `address` overrides the address that it announces. */

@@ -32,6 +32,17 @@ export class ProbePace {
     this.#schedule(nowMs + 1 + prng.below(config.probeIntervalMs));
   }
 
+  /** Continues as a member of a cluster that has long been quiet. */
+  startIdle(nowMs: number): void {
+    const { config, prng, self, timers } = this.#context;
+    if (!self.isFast || config.probeIntervalMs <= 0) return;
+    this.#activeMs = LONG_AGO_MS;
+    this.#isIdle = true;
+    this.#beganMs = nowMs - prng.below(IDLE_PERIODS * config.probeIntervalMs);
+    timers.cancel(this.#token);
+    this.#schedule(this.#beganMs + IDLE_PERIODS * config.probeIntervalMs);
+  }
+
   /** Plans the next period. Returns true when we are idle until then. */
   next(nowMs: number, lateMs: number): boolean {
     const { awareness, config, prng, members, self, unverified } = this.#context;

@@ -7,6 +7,7 @@ import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { BuiltInLayer, BuiltInPort } from '../built-in.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
+import type { PingReport } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import { IncapableMembers } from '../table/incapable-members.ts';
 import type { ZoneScope } from '../table/scope.ts';
@@ -60,6 +61,7 @@ export interface LayerCarrier extends ZoneActions {
   /** Spreads a message in two hops (see LayerPort.sendOnSlices()). Here each body begins with the layer's id byte. */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   setChecksum: LayerPort['setChecksum'];
+  ping(slot: number, report: PingReport): void;
   /** Gossips `payload` as a plain memberlist user message. `done` is called after its last retransmission. */
   gossipPlain(payload: Uint8Array, done: () => void): void;
 }
@@ -509,6 +511,10 @@ export class Layers {
       host: this.#context.host,
       report: (feature, from = '', payload = NO_BYTES, isBatch = false) =>
         emit({ type: 'layer', layer: running.kind.name, from, payload, feature, isBatch }),
+      ping: (member, done) =>
+        this.#carrier.ping(refs.slotOf(member), (nowMs, payload = NO_BYTES) =>
+          this.#call(nowMs, running, () => done(partOf(payload, running.kind.id))),
+        ),
       zones: this.#zones,
       get self(): MemberRef {
         return refs.at(members.selfSlot);
