@@ -61,6 +61,20 @@ export class MemberProcess {
     this.#resume = setTimeout(() => this.#child.kill('SIGCONT'), ms);
   }
 
+  /** Lets the process run for only `runMs` of every 100 ms, as under a CPU limit. Returns the function that ends that. */
+  throttle(runMs: number): () => void {
+    const timer = setInterval(() => {
+      clearTimeout(this.#resume);
+      this.#child.kill('SIGCONT');
+      this.#resume = setTimeout(() => this.#child.kill('SIGSTOP'), runMs);
+    }, 100).unref();
+    return () => {
+      clearInterval(timer);
+      clearTimeout(this.#resume);
+      this.#child.kill('SIGCONT');
+    };
+  }
+
   /** The time that its threads have spent in the kernel's run queues, ms. */
   starvedMs(): number {
     const threads = `/proc/${this.#child.pid}/task`;

@@ -85,7 +85,12 @@ describe('the layer of coordinates', () => {
    */
   function heard(count: number, payload: Uint8Array): { readonly known: readonly string[]; readonly refused: number } {
     let refused = 0;
-    const port = { self: { name: 'here' }, random: () => 0.7, refuse: () => refused++ } as unknown as LayerPort;
+    const port = {
+      self: { name: 'here' },
+      members: () => [],
+      random: () => 0.7,
+      refuse: () => refused++,
+    } as unknown as LayerPort;
     const layer = coordinates.create(port, undefined);
     for (let i = 0; i < count; i++) layer.acked?.(0, { name: `n${i}` } as MemberRef, 20_000, payload, false);
     let known: readonly string[] = [];

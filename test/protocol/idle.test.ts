@@ -59,6 +59,16 @@ describe('a calm cluster', () => {
     expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
   });
 
+  it('members become idle before they have probed all others, and fetch coordinates when asked', async () => {
+    const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
+    sim.addNodes(80, 'n');
+    sim.acquaint();
+    sim.run(25_000);
+    expect(rate(sim, 'probesSent', 8000)).toBeLessThan(0.5);
+    expect((await sim.cluster('n0').callLayer('coordinates', 'distances')).names).toHaveLength(79);
+    for (let i = 2; i < 80; i++) expect(await sim.cluster('n1').rtt(`n${i}`)).toBeLessThan(5);
+  });
+
   it('members rest when their coordinates have settled, and still measure the way to a newcomer', async () => {
     const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
     sim.rule(() => ({ delayMs: 5 }));

@@ -1,7 +1,9 @@
 // Two equal engines get the same datagrams: one through the addon's socket, the other directly.
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Confirmation } from '../../src/calls/lease-port.ts';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import { zones } from '../../src/layers/zones/index.ts';
@@ -18,7 +20,7 @@ import { EVIDENCE, EXT, MESSAGE, REPAIR_BIT } from '../../src/wire/constants.ts'
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { encodeDigests } from '../../src/wire/digests.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { encodePing, pingSource } from '../../src/wire/messages.ts';
+import { encodeLeasePing, encodePing, pingSource } from '../../src/wire/messages.ts';
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
@@ -133,7 +135,7 @@ async function setUp(key, label, members, { hasZones = false, ...settings } = {}
     const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf(PEER) });
     return out.slice(0, encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source, digests));
   };
-  return { native, twin, filtering, counts, peer, send, ping, fromPeer };
+  return { native, twin, filtering, counts, peer, send, ping, fromPeer, socket };
 }
 
 const rejectedBy = ({ engine }) => Object.values(engine.stats.rejected).reduce((sum, count) => sum + count);
@@ -282,4 +284,42 @@ it.runIf(nativeUdp())('the engine does not decrypt again what the socket passes 
   expect(open).toHaveBeenCalledTimes(2 * 3);
   expect(native.engine.stats.userMessagesReceived).toBe(3);
   expect(stateOf(native)).toEqual(stateOf(twin));
+});
+
+describe.runIf(nativeUdp()).each([KEY, NO_KEY])('lease pings, with a key of $length bytes', (key) => {
+  const withNumber = (start, number) => Buffer.from(`${toHex(start)}ce${(number >>> 0).toString(16)}`, 'hex');
+  const ack = (number) => withNumber(Uint8Array.of(MESSAGE.ack, 0x81, 0xa5, ...bytesOf('SeqNo')), number);
+
+  it('are confirmed for a live member, and not for a dead one', async () => {
+    const { native, twin, peer, send, ping } = await setUp(key, '', 0);
+    const out = new Uint8Array(256);
+    const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf(PEER) });
+    const start = out.subarray(0, encodeLeasePing(out, bytesOf('self'), FAST.ext, source));
+    const isConfirmed = async (number) => {
+      await send(twin.envelope.encode(withNumber(start, number), false));
+      return stateOf(native).answers.includes(toHex(ack(~number)));
+    };
+    await send(twin.envelope.encode(ping(1), false));
+    expect(await isConfirmed(0x4000_0001)).toBe(true);
+    await send(twin.envelope.encode(deadBytes(PEER, 1, 'accuser', EVIDENCE.confirmed), false));
+    expect(native.engine.aliveCount).toBe(1);
+    expect(await isConfirmed(0x4000_0002)).toBe(false);
+  });
+
+  it('count only the confirmation of the latest round, from the member itself', async () => {
+    const { native, twin, send, socket } = await setUp(key, '', 0);
+    const [target, confirmation] = [await socketAt(LOCALHOST, 0), new Confirmation()];
+    const { start } = native.engine.leasePing(PEER);
+    socket.leaseOffload.addLeasePing(LOCALHOST, target.address.port, start, new Uint8Array(confirmation.memory));
+    socket.leaseOffload.startLeasePings(0, 400, 501, 6);
+    const [datagram] = await once(target.socket, 'message');
+    expect(toHex(twin.envelope.open(datagram))).toBe(toHex(withNumber(start, 0x4000_0007)));
+    const answer = (number, from) => send(twin.envelope.encode(ack(number), false), from);
+    await answer(0x4000_0007, target);
+    await answer(~0x4000_0006, target);
+    await answer(~0x4000_0007);
+    expect(confirmation.sentMs).toBe(Number.NEGATIVE_INFINITY);
+    expect(await answer(~0x4000_0007, target)).toBe(true);
+    expect(confirmation.sentMs).toBe(500);
+  });
 });

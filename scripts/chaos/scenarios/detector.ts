@@ -92,6 +92,34 @@ export const DETECTOR: readonly Scenario[] = [
     },
   },
   {
+    name: 'throttled-host',
+    claim: 'a host with 20 of 60 members and a fifth of a core recovers from a pause of 5 s, and stays up',
+    isExclusive: true,
+    async play(run, testbed) {
+      for (const [name, size] of Object.entries({ healthy: 40, throttled: 20 })) {
+        await run.start({ name, seeds: name === 'healthy' ? [] : ['healthy'] });
+        await testbed.member(name).evaluate(startRack, size);
+      }
+      const [healthy, throttled] = [testbed.member('healthy'), testbed.member('throttled')];
+      const losses = () => healthy.evaluate(({ rack }: RackScope) => rack?.losses.length);
+      const isSteady = async (): Promise<boolean> => {
+        const before = await losses();
+        await testbed.wait(HEAL_MS);
+        const listed = await healthy.evaluate(({ rack }: RackScope) =>
+          rack?.clusters.map((cluster) => cluster.registry().instances('web').length),
+        );
+        return listed?.every((count) => count === MEMBERS) === true && (await losses()) === before;
+      };
+      await within(testbed, 60_000, 'all list all instances', isSteady);
+      await healthy.evaluate(watchRack);
+      throttled.pause(5000);
+      await testbed.wait(4800);
+      const release = throttled.throttle(20);
+      await within(testbed, 60_000, 'all list all instances again, and lose none', isSteady).finally(release);
+      assert.ok(await losses(), 'the pause had no effect');
+    },
+  },
+  {
     name: 'crash-or-silence',
     claim: 'reset and rejected connections cause no death; kill -9 is a crash, and a frozen process is silent',
     isExclusive: true,

@@ -299,9 +299,12 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return new LeafRegistry(this.#askCore, this.#offers);
   }
 
-  /** Notifies the core members that the leaf is leaving, then stops. `await using` does the same. */
+  /**
+   * Notifies the core members that the leaf is leaving, then stops. `await using` does the same.
+   * Published messages get five seconds to be sent; after that their promises reject.
+   */
   async leave(): Promise<void> {
-    if (this.#publisher.settled) await this.#publisher.settled;
+    if (this.#publisher.settled) await this.#publisher.drain();
     this.#engine.leave();
     await this.stop();
   }

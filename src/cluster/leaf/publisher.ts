@@ -6,6 +6,7 @@ import type { TopicRequest } from './request.ts';
 const BATCH_BYTES = 64 * 1024;
 /** The most requests that wait. publish() rejects beyond it. */
 const BATCHES_MAX = 256;
+const DRAIN_MS = 5000;
 
 interface Batch {
   readonly messages: [topic: string, data: Uint8Array][];
@@ -44,6 +45,14 @@ export class LeafPublisher {
     batch.messages.push([topic, data]);
     batch.bytes += bytes;
     return batch.sent;
+  }
+
+  /** Resolves when the messages so far are settled, or after DRAIN_MS. */
+  drain(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, DRAIN_MS);
+      void Promise.resolve(this.settled).then(() => resolve(clearTimeout(timer)));
+    });
   }
 
   async #send(messages: Batch['messages']): Promise<void> {

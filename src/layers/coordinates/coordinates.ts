@@ -1,5 +1,5 @@
-import type { BuiltInKind, BuiltInPort } from '../../protocol/built-in.ts';
-import type { Layer, MemberRef } from '../../protocol/layer.ts';
+import type { BuiltInPort } from '../../protocol/built-in.ts';
+import type { Layer, LayerKind, MemberRef } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import type { AnyCommand, Command } from '../command.ts';
 import {
@@ -70,11 +70,11 @@ export interface CoordinatesCommands {
  * `rtt` returns the estimate between `{ a, b }`, and `distances`
  * returns all known distances from here.
  */
-export const coordinates: BuiltInKind = {
+export const coordinates: LayerKind<undefined> = {
   id: 2,
   name: 'coordinates',
   limits: { bodyBytes: 0, perSecond: 0, answers: 0, ackBytes: COORDINATE_BYTES },
-  create: (port) => new Coordinates(port),
+  create: (port) => new Coordinates(port as BuiltInPort),
 };
 
 class Coordinates implements Layer {

@@ -3,6 +3,7 @@ import { Keyring } from '../../wire/keyring.ts';
 import { MessageLedger } from '../messages/ledger.ts';
 import { LIMITS, MessageProgram } from '../messages/program.ts';
 import type { Simulation } from '../simulation.ts';
+import { checkIdleAsync, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 const FAULTS = [
@@ -92,6 +93,7 @@ class MessageTrial {
       await this.#settle();
     }
     await this.#checkRecovery();
+    await checkIdleAsync(simulation, { messages: 1 + relayMessages(this.#hasZones ? 2 : 0) });
   }
 
   #pick<T>(values: readonly T[]): T {
