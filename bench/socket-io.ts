@@ -27,7 +27,7 @@ interface Load {
 }
 const WARM_UP: Load = { events: 20_000, perSecond: 10_000 };
 const LOADS = {
-  light: { events: 150, perSecond: 50 },
+  light: { events: 300, perSecond: 50 },
   steady: { events: 40_000, perSecond: 10_000 },
   flood: { events: 60_000, perSecond: 0 },
 } as const satisfies Record<string, Load>;

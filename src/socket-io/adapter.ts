@@ -110,9 +110,9 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     if (type === MessageType.BROADCAST && message.data.requestId === undefined) {
       // Deliver the broadcast ourselves, because the base class would append an offset for connection state recovery.
       // The base class gets a heartbeat instead, so that it still learns of the sender.
-      this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
       const { packet, opts } = message.data;
-      local.broadcast.call(this, packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) });
+      local.broadcast.call(this, packet, { rooms: new Set(opts.rooms), except: new Set(opts.except), flags: opts.flags });
+      this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
       return;
     }
     if (type === MessageType.SERVER_SIDE_EMIT_RESPONSE && 'isAbsent' in message.data) message.data.packet = ABSENT;
@@ -147,10 +147,8 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
    */
   #forward(type: MessageType, { rooms, except = new Set(), flags }: BroadcastOptions, fields: object): void {
     if (flags?.local) return;
-    this.publish({
-      type,
-      data: { ...fields, opts: { rooms: [...rooms], except: [...except], flags } },
-    } as ClusterMessage);
+    const data = { opts: { rooms: [...rooms], except: [...except], flags }, ...fields };
+    this.#bus.publish({ type, uid: this.uid, nsp: this.#name, data } as ClusterMessage);
   }
 
   /**

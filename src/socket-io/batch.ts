@@ -55,6 +55,10 @@ export function entryOf(message: Envelope): Entry {
   const found: [path: Path, bytes: Uint8Array][] = [];
   const [head, body] = split(message);
   const plain = withoutBinary(body, [], found);
+  if (found.length === 0) {
+    const text = JSON.stringify(plain) ?? 'null';
+    return { head, text, attachments: [], bytes: text.length };
+  }
   const text = JSON.stringify([plain, ...found.map(([path, { length }]) => [path, length])]).slice(1, -1);
   const attachments = found.map(([, bytes]) => bytes);
   return { head, text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
@@ -126,10 +130,11 @@ function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array]
 
 export function encodeBatch(sender: string, sequence: number, entries: readonly Entry[]): Uint8Array {
   const texts = entries.map(({ head, text }, i) => `[${head === entries[i - 1]?.head ? null : head},${text}]`);
-  const text = Buffer.from(`[${VERSION},"${sender}",${sequence},${texts.join(',')}]`);
-  const header = Buffer.alloc(HEADER_BYTES);
-  header.writeUInt32LE(text.length);
-  return Buffer.concat([header, text, ...entries.flatMap((entry) => entry.attachments)]);
+  // The spaces make room for the header.
+  const start = Buffer.from(`    [${VERSION},"${sender}",${sequence},${texts.join(',')}]`);
+  start.writeUInt32LE(start.length - HEADER_BYTES);
+  if (entries.every(({ attachments }) => attachments.length === 0)) return start;
+  return Buffer.concat([start, ...entries.flatMap((entry) => entry.attachments)]);
 }
 
 /** Returns undefined when any part of the batch is invalid. */

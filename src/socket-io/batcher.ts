@@ -36,7 +36,8 @@ export class EntryBatcher {
     this.#entries.push(entry);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    queueMicrotask(() => this.#tick());
+    // queueMicrotask() would create an AsyncResource for each batch.
+    void Promise.resolve().then(() => this.#tick());
   }
 
   flush(): void {

@@ -134,8 +134,6 @@ export class Bus {
       this.warn('an invalid batch was dropped', `it came from ${JSON.stringify(from)}`);
       return;
     }
-    const status = this.#cluster.isStopped ? undefined : this.#cluster.member(from)?.status;
-    if (batch.sequence > 0 && status !== undefined) this.#noteSequence(from, batch);
     for (const message of batch.messages) {
       const endpoint = this.#endpoints.get(message.nsp);
       const response = endpoint ? undefined : this.servers.emptyResponse(message);
@@ -150,6 +148,8 @@ export class Bus {
         });
       }
     }
+    const status = this.#cluster.isStopped ? undefined : this.#cluster.member(from)?.status;
+    if (batch.sequence > 0 && status !== undefined) this.#noteSequence(from, batch);
     // The main namespace closes only when its whole server closes, so its ADAPTER_CLOSE means that the server is gone.
     const closes = batch.messages.filter(({ type }) => type === MessageType.ADAPTER_CLOSE);
     // A batch may arrive after its sender has gone. Do not register that server again, or requests would wait for it.

@@ -41,7 +41,7 @@ export class AlarmScheduler {
       clock,
       monitor: this.monitor,
       wallMs: () => host.wallMs(),
-      run: (key) => starts.run(key),
+      run: (shard, key) => starts.run(shard, key),
       release: (key, hasFailed) => starts.release(key, hasFailed),
       refill: (id) => this.#refill(id),
     };

@@ -15,7 +15,7 @@ export interface AlarmPort {
   readonly monitor: AlarmMonitor;
   wallMs(): number;
   /** Runs the alarm of the actor `key`. Resolves when the run has ended or was refused. */
-  run(key: string): Promise<void>;
+  run(shard: number, key: string): Promise<void>;
   /** Lets the next alarm start, because the handler of this one has ended. */
   release(key: string, hasFailed: boolean): void;
   /** Schedules an extra poll of the store for this shard's next alarms. */
@@ -108,7 +108,7 @@ export class ShardAlarms {
   async #run(key: string, dueAt: number): Promise<void> {
     this.#timers.delete(key);
     this.#running.set(key, dueAt);
-    await this.#port.run(key);
+    await this.#port.run(this.#id, key);
     if (this.#running.get(key) === dueAt) this.#running.delete(key);
   }
 }

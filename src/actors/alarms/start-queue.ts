@@ -1,9 +1,12 @@
+import { Fifo } from '../../util/fifo.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 
 /** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
 const WAITING_MAX = 65_536;
 /** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
 const STARTS_PER_TURN = 256;
+/** This many alarms of one shard start in a row, so that they share their commits. Then it is the next shard's turn. */
+const STARTS_PER_SHARD = 32;
 
 interface StartPort {
   soon(run: () => void): void;
@@ -13,9 +16,32 @@ interface StartPort {
 
 /** The alarms of one kind, each with the function that reports its end. */
 class Lane {
-  /** The oldest first. */
   readonly waiting = new Map<string, () => void>();
   readonly running = new Map<string, () => void>();
+  /** The keys of `waiting`, the oldest first. The first shard has the turn. */
+  readonly #byShard = new Map<number, Fifo<string>>();
+  #inRow = 0;
+
+  add(shard: number, key: string, end: () => void): void {
+    const keys = this.#byShard.get(shard) ?? new Fifo();
+    keys.push(key);
+    this.#byShard.set(shard, keys);
+    this.waiting.set(key, end);
+  }
+
+  /** Moves the next alarm from `waiting` to `running`, and returns its key. */
+  start(): string {
+    const [shard, keys] = this.#byShard.entries().next().value as [number, Fifo<string>];
+    const key = keys.shift() as string;
+    if (++this.#inRow === STARTS_PER_SHARD || keys.size === 0) {
+      this.#inRow = 0;
+      this.#byShard.delete(shard);
+      if (keys.size > 0) this.#byShard.set(shard, keys);
+    }
+    this.running.set(key, this.waiting.get(key) as () => void);
+    this.waiting.delete(key);
+    return key;
+  }
 }
 
 /**
@@ -37,12 +63,12 @@ export class StartQueue {
   }
 
   /** Resolves when the run has ended, or at once if the key is here already or the queue is full. */
-  run(key: string): Promise<void> {
+  run(shard: number, key: string): Promise<void> {
     const lanes = [this.#first, this.#retries];
     const isKnown = lanes.some(({ waiting, running }) => waiting.has(key) || running.has(key));
     if (isKnown || this.#first.waiting.size + this.#retries.waiting.size >= WAITING_MAX) return Promise.resolve();
     return new Promise((resolve) => {
-      (this.#failed.has(key) ? this.#retries : this.#first).waiting.set(key, resolve);
+      (this.#failed.has(key) ? this.#retries : this.#first).add(shard, key, resolve);
       this.#plan();
     });
   }
@@ -74,10 +100,10 @@ export class StartQueue {
     });
   }
 
-  #start({ waiting, running }: Lane): void {
-    const [key, resolve] = waiting.entries().next().value as [string, () => void];
-    waiting.delete(key);
-    running.set(key, resolve);
+  #start(lane: Lane): void {
+    const { running } = lane;
+    const key = lane.start();
+    const resolve = running.get(key) as () => void;
     this.#port.start(key, () => {
       if (running.get(key) === resolve) running.delete(key);
       this.#plan();
