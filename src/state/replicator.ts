@@ -143,6 +143,7 @@ export class Replicator {
   readonly #peers = new Map<string, Peer>();
   /** Counts of the messages about maps that are not open here, and of unreadable messages. */
   readonly stats = { unknownMaps: 0, refused: 0 };
+  #closes = 0;
 
   constructor(options: ReplicatorOptions) {
     this.#options = options;
@@ -277,7 +278,8 @@ export class Replicator {
       store,
       { clock: this.#clock, peers: this.#peers, announced, slowdownMax, admit },
       { ...options, reliesOnRing },
-      new Prng((this.#options.seed ^ hash(seed)) >>> 0),
+      // A map that is opened again must not repeat the ids of its exchanges, which the other members remember.
+      new Prng(((this.#options.seed ^ hash(seed)) + this.#closes) >>> 0),
       (peers, kind, body, isReliable, ticket, isDense) => {
         const id = ticket === 0 ? 0 : this.#idOf(open, ticket);
         const bytes = messageOf(prefix, kind, body);
@@ -319,6 +321,7 @@ export class Replicator {
     if (others.length > 0) this.#byId.set(id, others);
     else this.#byId.delete(id);
     this.#maps.delete(map.name);
+    this.#closes++;
     for (const maps of [this.#active, this.#unscheduled, this.#due]) maps.delete(open);
     this.#gate.forgetMap(open);
     replica.close(this.#options.now());

@@ -29,3 +29,10 @@ it('the reference model allows a version from when it is made until its successo
 it('a new registry whose first partner has died gets the instances from another member (seed 870)', async () => {
   expect((await runSoakTrial(870)).problem).toBeUndefined();
 });
+
+it.each([
+  ['a map that is opened for the fourth time synchronizes at once', 60],
+  ['a zone whose clock is ahead ends no value early when it returns', 71],
+])('%s (seed %d)', async (_, seed) => {
+  expect((await runSoakTrial(seed)).problem).toBeUndefined();
+});

@@ -5,7 +5,7 @@ import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
  * Two clocks agree when they differ by at most this many ms. Two members that both agree with the majority's clock then
  * differ by less than the default clockDriftMaxMs.
  */
-const TOLERANCE_MS = 20_000;
+export const TOLERANCE_MS = 20_000;
 /** Members that are asked in one vote. */
 const VOTERS = 7;
 /** The retry interval for members that have not answered, ms, and the total number of attempts. */

@@ -5,6 +5,7 @@ import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../store/record.ts';
+import { TOLERANCE_MS } from './cluster-clock.ts';
 import { isReachable, type Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
@@ -118,7 +119,9 @@ export class TombstoneCollector {
     // Delay collection until the failed members return or their grace period ends. We do so by not publishing our
     // checksum, without which no other member collects either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
-    const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
+    // A failed member's clock may be behind ours, and it would take a collected value for expired before its time.
+    const keptMs = this.awaitsReturn ? Math.max(settleMs, TOLERANCE_MS) : settleMs;
+    const untilMs = Math.floor((wallMs - keptMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
     if (sum.count === 0 && !this.#othersWait(untilMs)) return;
     this.#publish({ untilMs, sum });
