@@ -219,6 +219,7 @@ reference: build ## Write docs/reference from the published types (ARGS=--check 
 
 diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
 	@node scripts/diagrams.mjs $(ARGS)
+	@$(if $(ARGS),,$(NODE_TS) scripts/diagrams/performance.ts)
 
 native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeScript twins serve
 	@node scripts/build-native.mjs $(NATIVE_ARGS)

@@ -192,8 +192,8 @@ export const BUGS = [
     name: 'forgotten-ack',
     what: 'an ack that comes after others were asked does not end the probe',
     file: 'src/protocol/detector/round-robin-probe.ts',
-    from: '    } else stats.probesAckedIndirectly++;',
-    to: '    } else return;',
+    from: 'stats.probesAckedIndirectly++;',
+    to: 'return;',
   },
   {
     name: 'reused-slot',

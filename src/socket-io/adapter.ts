@@ -111,7 +111,11 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
       // Deliver the broadcast ourselves, because the base class would append an offset for connection state recovery.
       // The base class gets a heartbeat instead, so that it still learns of the sender.
       const { packet, opts } = message.data;
-      local.broadcast.call(this, packet, { rooms: new Set(opts.rooms), except: new Set(opts.except), flags: opts.flags });
+      local.broadcast.call(this, packet, {
+        rooms: new Set(opts.rooms),
+        except: new Set(opts.except),
+        flags: opts.flags,
+      });
       this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
       return;
     }

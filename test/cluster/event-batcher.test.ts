@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { EventBatcher } from '../../src/cluster/events/event-batcher.ts';
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
-const CLOCK = { wallMs: Date.now, soon: setImmediate };
+const CLOCK = { wallMs: () => 0, soon: setImmediate };
 const ignore = (): void => {};
 
 /** Slices with a clock that stands still, so that only the number of events ends a turn. */
 function sliced(isHeld = false): { slices: EventBatcher<number>; seen: number[] } {
   const seen: number[] = [];
   return {
-    slices: new EventBatcher((event) => void seen.push(event), isHeld, { ...CLOCK, wallMs: () => 0 }),
+    slices: new EventBatcher((event) => void seen.push(event), isHeld, CLOCK),
     seen,
   };
 }

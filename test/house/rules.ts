@@ -2,7 +2,13 @@
 // can also test them with samples that break them. Each returns a list of complaints, which is empty when all
 // is well.
 
-const TRANSPORT_PORTS = ['heartbeat-offload', 'heartbeat-table', 'heartbeat-layout', 'stream-connection'];
+const TRANSPORT_PORTS = [
+  'heartbeat-offload',
+  'heartbeat-table',
+  'heartbeat-layout',
+  'lease-offload',
+  'stream-connection',
+];
 
 /**
  * The room of a file of src/. This is its folder; kernels/ has several rooms, and each port is a room too, so

@@ -1,5 +1,5 @@
-import { Fifo } from '../../util/fifo.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
+import { Fifo } from '../../util/fifo.ts';
 
 /** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
 const WAITING_MAX = 65_536;

@@ -54,7 +54,11 @@ export async function printSummary(show: Show, measured: Measured, context: Summ
       `  ${count.format(packets)} packets, ${mebi(bytes)} sent; lost on purpose ${count.format(fleet.network.dropped)}, dropped by the system ${count.format(dropped)}`,
     ),
   );
-  terminal.line(dim(`  ✓ happened within ${AGREES_RATIO}x or ${AGREES_MS / 1000} s of the prediction, ~ happened, but not as predicted`));
+  terminal.line(
+    dim(
+      `  ✓ happened within ${AGREES_RATIO}x or ${AGREES_MS / 1000} s of the prediction, ~ happened, but not as predicted`,
+    ),
+  );
   terminal.line(dim(`  ${seconds(context.wallMs)} in all, ${seconds(cpuMs)} of CPU, ${mebi(rss)} of memory`));
   if (context.longestPauseMs > show.config.gossipIntervalMs) {
     const text = `all nodes were paused for up to ${seconds(context.longestPauseMs)}: the machine is busy, times are longer`;

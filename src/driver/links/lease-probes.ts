@@ -4,6 +4,7 @@ import { SERVICE } from '../../calls/request.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { LeaseOffload } from '../../transport/lease-offload.ts';
 import { Backoff } from '../../util/backoff.ts';
+import { Prng } from '../../util/prng.ts';
 import { LINK } from '../../wire/link.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { LinkWorld } from './peer-links.ts';
@@ -37,6 +38,7 @@ export class LeaseProbes {
   readonly #world: LinkWorld;
   readonly #engine: GossipEngine;
   readonly #offload: LeaseOffload | undefined;
+  readonly #prng: Prng;
   readonly #ends: EngineCalls;
   #contacts = new Map<string, Contact>();
   #quorums: readonly Quorum[] = [];
@@ -53,6 +55,8 @@ export class LeaseProbes {
   constructor(engine: GossipEngine, world: LinkWorld, offload?: LeaseOffload) {
     this.#engine = engine;
     this.#offload = offload;
+    // A new process must not repeat the sequence numbers of its predecessor, whose confirmations could be replayed.
+    this.#prng = new Prng((engine.config.rngSeed ^ engine.config.startedMs) >>> 0);
     this.#world = world;
     this.#ends = new EngineCalls(engine, world, LINK.layers, () => {});
   }
@@ -67,7 +71,7 @@ export class LeaseProbes {
         published,
         confirmedMs: Number.NEGATIVE_INFINITY,
         isProbing: false,
-        backoff: new Backoff(PING_AGAIN, Math.random),
+        backoff: new Backoff(PING_AGAIN, () => this.#prng.unit()),
         pingsFromMs: 0,
       });
     }
@@ -117,7 +121,7 @@ export class LeaseProbes {
     for (const [i, { to, start }] of pings.entries())
       this.#offload.addLeasePing(to.ip, to.port, start, new Uint8Array((contacts[i] as Contact).published.memory));
     // A Confirmation holds its time plus one.
-    this.#offload.startLeasePings(firstMs, RENEW_MS, this.#offsetMs + 1, Math.floor(Math.random() * 2 ** 32));
+    this.#offload.startLeasePings(firstMs, RENEW_MS, this.#offsetMs + 1, this.#prng.next());
     this.#offloaded = contacts;
     return true;
   }

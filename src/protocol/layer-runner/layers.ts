@@ -7,7 +7,6 @@ import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { BuiltInLayer, BuiltInPort } from '../built-in.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
-import type { PingReport } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import { IncapableMembers } from '../table/incapable-members.ts';
 import type { ZoneScope } from '../table/scope.ts';
@@ -61,7 +60,7 @@ export interface LayerCarrier extends ZoneActions {
   /** Spreads a message in two hops (see LayerPort.sendOnSlices()). Here each body begins with the layer's id byte. */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   setChecksum: LayerPort['setChecksum'];
-  ping(slot: number, report: PingReport): void;
+  ping(slot: number, report: (nowMs: number, payload: Uint8Array | undefined) => void): void;
   /** Gossips `payload` as a plain memberlist user message. `done` is called after its last retransmission. */
   gossipPlain(payload: Uint8Array, done: () => void): void;
 }
