@@ -32,7 +32,11 @@ export class AlarmScheduler {
   #cancelTick: (() => void) | undefined;
 
   constructor(host: HostPort, clock: ShardClock, source: AlarmSource, concurrency: number) {
-    const starts = new StartQueue(concurrency, { soon: host.soon, start: (key, done) => host.call(key, ALARM, done) });
+    const starts = new StartQueue(concurrency, {
+      soon: host.soon,
+      after: (ms, run) => clock.after(ms, run),
+      start: (key, done) => host.call(key, ALARM, done),
+    });
     this.#host = host;
     this.#clock = clock;
     this.#source = source;

@@ -6,9 +6,12 @@ const WAITING_MAX = 65_536;
 /** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
 const STARTS_PER_TURN = 256;
 /** This many alarms of one shard start in a row, so that they share their commits. Then it is the next shard's turn. */
-const STARTS_PER_SHARD = 32;
+const STARTS_PER_SHARD = 64;
+/** While over half of the places are taken, the next starts wait this long for more, so that they share their statements, ms. */
+const GATHER_MS = 20;
 
 interface StartPort {
+  after(ms: number, run: () => void): () => void;
   soon(run: () => void): void;
   /** Runs the alarm of a key. `done` is called when the run has committed, failed or was refused. */
   start(key: string, done: () => void): void;
@@ -56,6 +59,7 @@ export class StartQueue {
   /** The keys whose last attempt on this host has failed. */
   readonly #failed = new BoundedMap<string, true>(WAITING_MAX);
   #isPlanned = false;
+  #cancelGathering: (() => void) | undefined;
 
   constructor(max: number, port: StartPort) {
     this.#max = max;
@@ -91,6 +95,13 @@ export class StartQueue {
 
   #plan(): void {
     if (this.#isPlanned || !this.#nextLane()) return;
+    if (2 * (this.#first.running.size + this.#retries.running.size) <= this.#max) this.#startSoon();
+    else this.#cancelGathering ??= this.#port.after(GATHER_MS, () => this.#startSoon());
+  }
+
+  #startSoon(): void {
+    this.#cancelGathering?.();
+    this.#cancelGathering = undefined;
     this.#isPlanned = true;
     this.#port.soon(() => {
       for (let left = STARTS_PER_TURN, lane = this.#nextLane(); lane && left > 0; left--, lane = this.#nextLane())

@@ -262,8 +262,10 @@ const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => 
       DELETE FROM hearsay_actor_states_v1 AS states USING changes
       WHERE changes.state IS NULL AND (states.name, states.key_hash) = (changes.name, changes.key_hash)),
     written AS (
-      INSERT INTO hearsay_actor_states_v1 SELECT name, key_hash, key, version, state FROM changes WHERE state IS NOT NULL
-      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state)${alarms.steps}
+      INSERT INTO hearsay_actor_states_v1 AS states
+      SELECT name, key_hash, key, version, state FROM changes WHERE state IS NOT NULL
+      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state
+      WHERE (states.version, states.state) <> (excluded.version, excluded.state))${alarms.steps}
     SELECT i FROM fence`;
 
 export const COMMIT: Statement<Commit> = {
