@@ -33,6 +33,7 @@ it('a new registry whose first partner has died gets the instances from another 
 it.each([
   ['a map that is opened for the fourth time synchronizes at once', 60],
   ['a zone whose clock is ahead ends no value early when it returns', 71],
+  ['a gap that all members have causes no full comparisons', 21],
 ])('%s (seed %d)', async (_, seed) => {
   expect((await runSoakTrial(seed)).problem).toBeUndefined();
 });

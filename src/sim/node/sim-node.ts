@@ -146,6 +146,7 @@ export class SimNode {
   end(): void {
     this.isUp = false;
     this.streams.clear();
+    this.#members = undefined;
     this.driver.stop();
     this.link?.end();
     this.link = undefined;

@@ -175,11 +175,12 @@ export class ScuttlebuttConversation implements Conversation {
       if (mine) unnamed--;
       const missing = uncovered(mine, theirs);
       this.#owe(theirs.writer, missing, mine?.gc ?? 0);
+      const lacking = uncovered(theirs, mine);
       // Request the writes that we lack, but only in reply to the opening message (step 0).
-      if (step === 0 && uncovered(theirs, mine).length > 0) this.#wanted.add(theirs.writer);
+      if (step === 0 && lacking.length > 0) this.#wanted.add(theirs.writer);
       // One side has collected tombstones that the other has never seen. The other side may still hold the deleted
-      // records, and only a full comparison can find those.
-      if ((mine?.gc ?? 0) > theirs.max || theirs.gc > (mine?.max ?? 0)) this.needsFull = true;
+      // records, and only a full comparison can find those. A gap that both sides have is no such case.
+      if ((mine?.gc ?? 0) > (missing[0] ?? Infinity) || theirs.gc > (lacking[0] ?? Infinity)) this.needsFull = true;
     }
     if ((flags & FLAG.whole) === 0) {
       // The peer's digest is incomplete, so we do not send the records of the writers that it omits. One of those
