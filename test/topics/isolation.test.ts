@@ -1,6 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
+import { Simulation } from '../../src/sim/index.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { dropTcp, listen, range, scene, stamped, VERBS } from './scene.ts';
@@ -226,6 +227,27 @@ describe('broadcasts in parts', () => {
     heal();
     await sim.runAsync(1000);
     expect(await send(10)).toEqual(range(10).map(() => 3));
+  });
+
+  it("pass a member whose TCP stops while it is a forwarder's only delegate", async () => {
+    const worstMs = [];
+    for (const seed of range(8)) {
+      const sim = new Simulation({ history: 0, seed, ...PLAIN });
+      // `c` and `victim` share an interval of the tree.
+      for (const name of ['sender', 'b', 'c', 'victim']) sim.addNode(name);
+      sim.joinAll();
+      const clusters = sim.up.map(({ name }) => sim.cluster(name));
+      await sim.runAsync(2000);
+      const healthy = clusters.slice(1, 3).map((cluster) => listen(sim, cluster, 't'));
+      for (const i of range(30)) {
+        if (i === 15) dropTcp(sim, 'victim');
+        void clusters[0].broadcast(stamped(sim, i, 100_000), { topic: 't' });
+        await sim.runAsync(100);
+      }
+      expect(healthy.map(({ ids }) => ids.length)).toEqual([30, 30]);
+      worstMs.push(Math.max(...healthy.flatMap(({ lateMs }) => lateMs)));
+    }
+    expect(worstMs.filter((ms) => ms >= 500)).toEqual([]);
   });
 
   it('keep their order at a member on a slow link', async () => {

@@ -190,13 +190,8 @@ export class Forwarder {
    * it goes to that member and no further.
    */
   handOver(nowMs: number, only?: MemberRef): void {
-    const task = newTask({ level: 0, start: 0 }, 0, only);
-    this.#add(nowMs, [task]);
+    this.#add(nowMs, [newTask({ level: 0, start: 0 }, 0, only)]);
     this.tick(nowMs);
-    // All members wait for this delegate, and there is no median receiver to compare it with.
-    const { member } = task.asked[0] ?? {};
-    if (member && !only && !this.#isFar(member))
-      this.#plan(task, Math.min(task.dueMs, nowMs + this.#parts.timeouts.handOverMs + STRAGGLER_MS));
   }
 
   /** Forwards the message within our interval (interval.ts) at `message.level`, skipping the parts already served. */
@@ -265,10 +260,18 @@ export class Forwarder {
     this.#finish(task, tally);
     if (!(this.onStragglers || this.isLong) || this.#unfinished === 0 || 2 * this.#unfinished > this.#tasks.length)
       return;
-    // Another zone is slower by nature, and the window has to adapt to its link.
-    const isFar = ({ member }: Asked): boolean => this.#isFar(member) && !this.#isStalled(nowMs, member);
+    const isFar = ({ member }: Asked): boolean => this.#mayBeSlow(nowMs, member);
     if (this.isLong && this.#tasks.some(({ isDone, asked }) => !isDone && asked.some(isFar))) return;
-    const lateMs = this.startMs + stragglerAgeMs(nowMs - this.startMs);
+    this.#expectBy(this.startMs + stragglerAgeMs(nowMs - this.startMs));
+  }
+
+  /** Another zone is slower by nature, and the window has to adapt to its link. */
+  #mayBeSlow(nowMs: number, member: MemberRef): boolean {
+    return this.#isFar(member) && !this.#isStalled(nowMs, member);
+  }
+
+  /** Receivers that have not answered by `lateMs` are stragglers. */
+  #expectBy(lateMs: number): void {
     this.#stragglersMs = Math.min(this.#stragglersMs, lateMs);
     this.dueMs = Math.min(this.dueMs, this.#stragglersMs);
   }
@@ -330,6 +333,7 @@ export class Forwarder {
     for (const task of [...this.#tasks]) {
       const asked = task.asked.at(-1);
       if (task.isDone || !asked || asked.isWorking || task.asked.length > 1) continue;
+      if (this.#mayBeSlow(nowMs, asked.member)) continue;
       this.#parts.streams.noteStraggler(nowMs, asked.member);
       if (!task.single) this.#delegate(nowMs, task);
     }
@@ -403,7 +407,7 @@ export class Forwarder {
 
   /** Sends the message to the next member of the task's interval that can forward it. */
   #delegate(nowMs: number, task: Task): void {
-    const { port, streams } = this.#parts;
+    const { port, streams, timeouts } = this.#parts;
     const { interval } = task;
     const { places } = port.view;
     // The seed determines the delegates, the members that forward for us. A long, unsplit message uses our name, so
@@ -416,6 +420,8 @@ export class Forwarder {
       if ((!task.isWrittenOff && this.#isLost(member)) || this.#isStalled(nowMs, member)) continue;
       if (this.isLong && streams.isStraggler(nowMs, member)) continue;
       this.#send(nowMs, task, member, interval.level);
+      // A part may have no other receiver to compare this delegate with, so it is compared with earlier parts.
+      if (this.#message.isPart && task.asked.length === 1) this.#expectBy(nowMs + timeouts.handOverMs + STRAGGLER_MS);
       return;
     }
     // No member of this interval can forward the message, so send it to each one directly.
@@ -575,7 +581,7 @@ export class Forwarder {
     if (sentMs !== undefined) timeouts.noteAnswer(from, sentMs, nowMs);
     if (sentMs !== undefined && this.isLong) timeouts.noteStream(nowMs - sentMs);
     else if (sentMs !== undefined) timeouts.notePacket(nowMs - sentMs, this.#isFar(from));
-    if (sentMs !== undefined && !task.single && task.interval.level === 0 && this.bytes >= PART_BYTES)
+    if (sentMs !== undefined && !task.single && this.#message.isPart && this.bytes >= PART_BYTES)
       timeouts.noteHandOver(nowMs - sentMs);
     this.#hasAnswers = true;
     if (!silence.isEmpty) silence.ends(port.view.places.positionOf(from.name));

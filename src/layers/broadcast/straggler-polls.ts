@@ -1,7 +1,7 @@
 import { STRAGGLER_MS, stragglerAgeMs } from './forwarder.ts';
 import type { Tally } from './tally.ts';
 
-/** A part that is unconfirmed for this long is polled, ms. So a straggler is found within half a second. */
+/** A part that is unconfirmed for this long is polled, ms. So a straggler is found in about half a second. */
 const FIRST_POLL_MS = 50;
 /** The number of parts that are watched at once. One is too few, because the straggler may be its first delegate. */
 const WATCHED_MAX = 3;
@@ -16,7 +16,8 @@ interface Watched {
 export interface StragglerPollsPort {
   /** Asks all members whether they have the part. Those that lack it count as silent. */
   poll(id: string, timeoutMs: number, finished: (tally: Tally) => void): void;
-  found(names: readonly string[]): void;
+  /** These members lack a part that half of the members have. `isOverdue`: that half had it at the previous poll. */
+  found(names: readonly string[], isOverdue: boolean): void;
 }
 
 /**
@@ -52,9 +53,9 @@ export class StragglerPolls {
       this.#port.poll(id, Math.ceil(Math.max(STRAGGLER_MS, ageMs) / 2), ({ delivered, silent, names }) => {
         const wasAtMedian = part.isAtMedian;
         // `delivered` includes the sender.
-        part.isAtMedian = delivered > silent;
+        part.isAtMedian = delivered > 1 && delivered >= silent;
         part.dueMs = part.sentMs + stragglerAgeMs(ageMs);
-        if (wasAtMedian && part.isAtMedian && this.#watched.has(id)) this.#port.found(names);
+        if (part.isAtMedian && this.#watched.has(id)) this.#port.found(names, wasAtMedian);
       });
     }
   }

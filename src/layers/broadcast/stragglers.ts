@@ -22,7 +22,10 @@ export class Stragglers {
   constructor(parts: ForwarderParts, port: StragglersPort) {
     this.#parts = parts;
     this.#port = port;
-    this.#polls = new StragglerPolls({ poll: port.poll, found: (names) => this.#separate(names) });
+    this.#polls = new StragglerPolls({
+      poll: port.poll,
+      found: (names, isOverdue) => this.#separate(names, isOverdue),
+    });
   }
 
   get dueMs(): number {
@@ -64,11 +67,13 @@ export class Stragglers {
     }
   }
 
-  #separate(names: readonly string[]): void {
-    const { port } = this.#parts;
+  #separate(names: readonly string[], isOverdue: boolean): void {
+    const { port, streams } = this.#parts;
     for (const name of names) {
       const member = port.find(name);
       if (!member || member === port.self || this.#queues.has(member) || this.#queues.size >= SKIPPED_MAX) continue;
+      // A slow delegate delays the median itself, so its lateness needs no second proof.
+      if (!isOverdue && !streams.isStraggler(this.#port.nowMs(), member)) continue;
       // A part must cross the link to another zone only once.
       if (port.zones && port.zones.zoneOf(member) !== port.zones.own) continue;
       this.#queues.set(member, new StragglerQueue(this.#parts, member, this.#port.nowMs));

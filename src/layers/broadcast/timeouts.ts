@@ -23,7 +23,7 @@ export class Timeouts {
   readonly #view: LayerView;
   readonly #near = new RoundTrips();
   #far: RoundTrips | undefined;
-  /** How long recent parts have taken from their origin to their first delegate, the latest last. */
+  /** How long recent parts have taken from us to a delegate, the latest last. */
   readonly #handOversMs: number[] = [];
   #measured = 0;
   #slowestStreamMs = 0;
@@ -73,7 +73,7 @@ export class Timeouts {
     this.#near.add(ms);
   }
 
-  /** How long a full window of parts takes to its first delegates, judged by the median of the recent parts. */
+  /** How long a full window of parts takes to its delegates, judged by the median of the recent parts. */
   get handOverMs(): number {
     const sorted = this.#handOversMs.toSorted((a, b) => a - b);
     return PARTS_MAX * (sorted[sorted.length >> 1] ?? Number.POSITIVE_INFINITY);
