@@ -57,6 +57,7 @@ export class ActorShard {
   ) {
     this.#host = host;
     this.#alarms = alarms;
+    if (alarms) alarms.prefetch = (key) => this.states.prefetch?.(key);
     this.states = statesOf((key) => this.#mailboxes.has(key));
   }
 

@@ -15,6 +15,8 @@ export interface Session {
 
 /** The storage for the actor states of one open shard. */
 export interface States {
+  /** A hint that the actor will soon be read for its alarm. */
+  prefetch?(key: string): void;
   /** The number of actors in memory. */
   readonly size: number;
   /** Returns the Session through which a new actor call reads and writes state. */

@@ -55,6 +55,11 @@ export class StoredStates implements States {
     return this.#current?.size ?? 0;
   }
 
+  /** This acquires no token, because nobody has checked the shard's lease. */
+  prefetch(key: string): void {
+    if (!this.#shard.isBusy(key)) this.#current?.prefetch(key);
+  }
+
   session(): Session | Promise<Session> {
     if (this.#current?.isTrusted) return this.#current;
     this.#opening ??= this.#open().finally(() => {
@@ -129,6 +134,8 @@ class FencedSession implements Session {
   #token: number;
   /** The batches that were not sent yet, the oldest first. */
   readonly #waiting: Batch[] = [];
+  /** The running prefetches. A read joins one, so that its result cannot replace a later write. */
+  readonly #prefetches = new Map<string, Promise<StoredActor | undefined>>();
   #isCommitting = false;
 
   constructor(shard: StoredShard, token: number) {
@@ -144,7 +151,18 @@ class FencedSession implements Session {
 
   read(key: string, isForAlarm: boolean): StoredActor | undefined | Promise<StoredActor | undefined> {
     const entry = this.#cache.get(key);
-    return entry ? entry.state : this.#load(key, isForAlarm);
+    return entry ? entry.state : (this.#prefetches.get(key) ?? this.#load(key, isForAlarm));
+  }
+
+  /** Failures are ignored here. The store's client reports them, and the alarm tries again. */
+  prefetch(key: string): void {
+    if (this.failure) return;
+    if (!this.isTrusted && !this.#isCommitting) this.confirm().catch(() => undefined);
+    if (this.#cache.get(key) || this.#prefetches.has(key)) return;
+    const loading = this.#load(key, true);
+    const end = (): void => void this.#prefetches.delete(key);
+    this.#prefetches.set(key, loading);
+    loading.then(end, end);
   }
 
   write(key: string, state: StoredActor | undefined, sendByMs: number): void {

@@ -43,6 +43,27 @@ test.each([
   expect(() => host('odd', { alarmConcurrency: 0 })).toThrow('alarmConcurrency: expected a whole number from 1');
 });
 
+test('the actor of the next alarm loads ahead, and a slow load does not undo a call', async () => {
+  const store = memoryStore();
+  const loadActor = store.loadActor.bind(store);
+  const [loads, runs] = [[], []];
+  function alarm() {
+    runs.push(this.key);
+  }
+  const { sim, sleep, setAll } = await start(1, { store, alarm, alarmConcurrency: 1, idleMs: 1000 });
+  await setAll(keysTo(2), 3000);
+  store.loadActor = async (name, key) => {
+    const stored = await loadActor(name, key);
+    if (loads.push(key) <= 2) await sleep(500);
+    return stored;
+  };
+  await sim.runAsync(3200);
+  expect(loads.toSorted()).toEqual(keysTo(2));
+  await setAll(keysTo(2), 60_000);
+  await sim.runAsync(2000);
+  expect([runs.length, loads.length]).toEqual([1, 2]);
+});
+
 // Guarantee actor-9
 test('the retries of handlers that hang leave room for other alarms', async () => {
   const lateMs = [];

@@ -35,6 +35,7 @@ export class AlarmScheduler {
     const starts = new StartQueue(concurrency, {
       soon: host.soon,
       after: (ms, run) => clock.after(ms, run),
+      prefetch: (shard, key) => this.#shards.get(shard)?.prefetch?.(key),
       start: (key, done) => host.call(key, ALARM, done),
     });
     this.#host = host;

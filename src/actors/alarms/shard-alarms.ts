@@ -29,6 +29,8 @@ export interface AlarmPort {
  * access to its actor. If the handler's result is not committed, the next poll finds the alarm again.
  */
 export class ShardAlarms {
+  /** Loads an actor whose alarm is about to start. */
+  prefetch: ((key: string) => void) | undefined;
   readonly #id: number;
   readonly #port: AlarmPort;
   readonly #timers = new Map<string, { readonly dueAt: number; readonly cancel: () => void }>();

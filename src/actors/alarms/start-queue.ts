@@ -1,5 +1,6 @@
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { Fifo } from '../../util/fifo.ts';
+import { LOADS_MAX } from '../load-queue.ts';
 
 /** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
 const WAITING_MAX = 65_536;
@@ -13,6 +14,8 @@ const GATHER_MS = 20;
 interface StartPort {
   after(ms: number, run: () => void): () => void;
   soon(run: () => void): void;
+  /** The alarm of this key is among the next to start. */
+  prefetch(shard: number, key: string): void;
   /** Runs the alarm of a key. `done` is called when the run has committed, failed or was refused. */
   start(key: string, done: () => void): void;
 }
@@ -21,7 +24,9 @@ interface StartPort {
 class Lane {
   readonly waiting = new Map<string, () => void>();
   readonly running = new Map<string, () => void>();
-  /** The keys of `waiting`, the oldest first. The first shard has the turn. */
+  /** The keys of `waiting` that start next. */
+  readonly #next = new Fifo<string>();
+  /** Its other keys, the oldest first. The first shard has the turn. */
   readonly #byShard = new Map<number, Fifo<string>>();
   #inRow = 0;
 
@@ -34,6 +39,22 @@ class Lane {
 
   /** Moves the next alarm from `waiting` to `running`, and returns its key. */
   start(): string {
+    const key = this.#next.shift() ?? this.#choose().key;
+    this.running.set(key, this.waiting.get(key) as () => void);
+    this.waiting.delete(key);
+    return key;
+  }
+
+  /** Chooses the next `count` alarms ahead of their start, so that their actors load while others run. */
+  lookAhead(count: number, port: StartPort): void {
+    while (this.#next.size < count && this.#byShard.size > 0) {
+      const { shard, key } = this.#choose();
+      this.#next.push(key);
+      port.prefetch(shard, key);
+    }
+  }
+
+  #choose(): { shard: number; key: string } {
     const [shard, keys] = this.#byShard.entries().next().value as [number, Fifo<string>];
     const key = keys.shift() as string;
     if (++this.#inRow === STARTS_PER_SHARD || keys.size === 0) {
@@ -41,9 +62,7 @@ class Lane {
       this.#byShard.delete(shard);
       if (keys.size > 0) this.#byShard.set(shard, keys);
     }
-    this.running.set(key, this.waiting.get(key) as () => void);
-    this.waiting.delete(key);
-    return key;
+    return { shard, key };
   }
 }
 
@@ -106,6 +125,7 @@ export class StartQueue {
     this.#port.soon(() => {
       for (let left = STARTS_PER_TURN, lane = this.#nextLane(); lane && left > 0; left--, lane = this.#nextLane())
         this.#start(lane);
+      this.#first.lookAhead(Math.min(this.#max, LOADS_MAX), this.#port);
       this.#isPlanned = false;
       this.#plan();
     });

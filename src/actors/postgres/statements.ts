@@ -41,6 +41,10 @@ type Commit = Fence & { readonly changes: readonly Change[] };
  * because every database encoding can represent that.
  */
 const hashed = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64');
+/** The array literal of numbers or base64. These need no escapes, for which the driver would search each element. */
+const literalOf = (values: readonly (number | string | null)[]): string => `{${JSON.stringify(values).slice(1, -1)}}`;
+/** flatMap() would take several times as long. */
+const flatten = <T>(lists: (readonly T[])[]): T[] => ([] as T[]).concat(...lists);
 const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard), fences.map(({ token }) => token)];
 
 const ALARMS_CONSTRAINT = `SELECT conname FROM pg_constraint
@@ -205,7 +209,7 @@ export const LOAD: Statement<string> = {
   text: loadText(),
   isRead: true,
   isIdempotent: true,
-  values: (name, keys) => [name, keys.map(hashed)],
+  values: (name, keys) => [name, literalOf(keys.map(hashed))],
 };
 
 export const LOAD_ACTOR: Statement<string> = {
@@ -272,14 +276,14 @@ export const COMMIT: Statement<Commit> = {
   text: commitText(),
   isIdempotent: false,
   values(name, commits) {
-    const all = commits.flatMap(({ changes }) => changes);
+    const all = flatten(commits.map(({ changes }) => changes));
     return [
       name,
       ...columnsOf(commits),
-      commits.flatMap(({ changes }, i) => changes.map(() => i + 1)),
-      all.map(({ key }) => hashed(key)),
+      literalOf(flatten(commits.map(({ changes }, i) => changes.map(() => i + 1)))),
+      literalOf(all.map(({ key }) => hashed(key))),
       all.map(({ keyJson }) => keyJson),
-      all.map(({ version }) => version),
+      literalOf(all.map(({ version }) => version)),
       all.map(({ state }) => state),
     ];
   },
@@ -302,9 +306,9 @@ export const COMMIT_ACTORS: Statement<Commit> = {
       WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
   }),
   values(name, commits, patienceMs) {
-    const all = commits.flatMap(({ changes }) => changes);
+    const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
-      all.map(({ alarm }) => alarm?.[field] ?? null),
+      literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
     return [...COMMIT.values(name, commits, patienceMs), ...columns];
   },
