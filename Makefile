@@ -153,7 +153,7 @@ test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, 
 calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
 	@$(NODE_TS) bench/calls/main.ts $(ARGS)
 
-pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (5 minutes; needs redis-server and nats-server)
+pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (7 minutes; needs redis-server and nats-server)
 	@$(NODE_TS) bench/pubsub/main.ts $(ARGS)
 
 isolation: build ## What a slow, blocked or unreachable receiver does to the others (4 minutes; needs network namespaces)

@@ -5,6 +5,7 @@
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
@@ -13,6 +14,8 @@ import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
 
+/** The pause before a round, in which the previous contender's retransmissions and compilations end. */
+const SETTLE_MS = 150;
 const ROUND_MS = 800;
 /** Rounds that do not count. V8 needs some thousand messages to compile their path, as in any running service. */
 const WARM_UP_ROUNDS = 4;
@@ -76,6 +79,7 @@ function cpuUs(): number {
 }
 
 async function measure(all: readonly ChildProcess[], load: Load): Promise<Result> {
+  await sleep(SETTLE_MS);
   const beforeUs = cpuUs();
   const readings = await Promise.all((load.kind === 'steady' ? all : all.slice(0, 1)).map((one) => run(one, load)));
   const messages = readings.reduce((sum, one) => sum + one.messages, 0);
@@ -138,7 +142,7 @@ const lines = [
   `|---|${'--:|'.repeat(buses.length)}`,
   ...rows,
   '',
-  `Each cell has the messages per second, or the latency (p50 / p99), and then the CPU time per message, summed over all processes and the broker. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up. ${methodLine('make pubsub')}`,
+  `Each cell has the messages per second, or the latency (p50 / p99), and then the CPU time per message, summed over all processes and the broker. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);
