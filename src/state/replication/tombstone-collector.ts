@@ -120,7 +120,8 @@ export class TombstoneCollector {
     // checksum, without which no other member collects either.
     if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     // A failed member's clock may be behind ours, and it would take a collected value for expired before its time.
-    const keptMs = this.awaitsReturn ? Math.max(settleMs, TOLERANCE_MS) : settleMs;
+    const mayBeEarly = this.awaitsReturn && tombstones.hasExpiredSince(wallMs - TOLERANCE_MS);
+    const keptMs = mayBeEarly ? Math.max(settleMs, TOLERANCE_MS) : settleMs;
     const untilMs = Math.floor((wallMs - keptMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
     if (sum.count === 0 && !this.#othersWait(untilMs)) return;
