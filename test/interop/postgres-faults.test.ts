@@ -167,7 +167,7 @@ test('acquire() waits in one try for the commit of an owner that keeps committin
   await old.commit('busy', 0, await old.acquire('busy', 0, 1), change('k'));
   await admin.query(`
     CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.4); RETURN NEW; END';
-    CREATE TRIGGER slow BEFORE UPDATE ON hearsay_actor_states_v1
+    CREATE TRIGGER slow BEFORE INSERT ON hearsay_actor_states_v1
     FOR EACH ROW WHEN (NEW.name = 'busy') EXECUTE FUNCTION slow()`);
   const committing = (async () => {
     while (await old.commit('busy', 0, 1, change('k')));
