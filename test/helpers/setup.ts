@@ -1,9 +1,11 @@
 import { afterEach, vi } from 'vitest';
 // This file runs again for each test file, and its imports do not. Each further tester would slow `toEqual` down.
 import './byte-equality.ts';
+import { endPendingCalls } from './pending-calls.ts';
 
 // Test files share their process.
-afterEach(() => {
+afterEach(({ task }) => {
+  if (!task.concurrent) endPendingCalls();
   vi.useRealTimers();
   vi.restoreAllMocks();
   vi.unstubAllGlobals();
