@@ -6,7 +6,11 @@ import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { MessageHash, StateEntry } from './port.ts';
 
-/** The input for hashing a WriterVersion (port.ts): the hash of the writer's name, `max` and `gc`, two words each. */
+/**
+ * The input for hashing a WriterVersion (port.ts): the hash of the writer's name, `max` and 0, two words each. Releases up
+ * to 0.4.0 hash `gc` in the last two. It is left out, because no exchange makes it equal: it is lower for good at a member
+ * that started after a tombstone was collected.
+ */
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
 
@@ -128,11 +132,10 @@ export class StateHash implements MessageHash {
   }
 
   /** Calculates `low` and `high` for a writer's version. `nameLow` and `nameHigh` are the hash of the writer's name. */
-  ofVersion(nameLow: number, nameHigh: number, max: number, gc: number): void {
+  ofVersion(nameLow: number, nameHigh: number, max: number): void {
     VERSION[0] = nameLow;
     VERSION[1] = nameHigh;
     setNumber(VERSION, 2, max);
-    setNumber(VERSION, 4, gc);
     this.#take(this.#fingerprint.keyed(VERSION_BYTES));
   }
 

@@ -174,7 +174,7 @@ export interface HashIndexView {
 export interface WriterLogView {
   /** Number of known writers. */
   readonly writers: number;
-  /** A checksum of all WriterVersions: the sum of the hashes of their (writer, max, gc). */
+  /** A checksum of all WriterVersions: the sum of the hashes of their (writer, max). */
   readonly sum: RangeSum;
   /**
    * True when lost rumors have left so many gaps in the sequences received from some writer that a message with our

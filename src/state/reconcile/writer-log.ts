@@ -79,10 +79,9 @@ export class WriterLog implements WriterLogView {
 
   get sum(): RangeSum {
     for (const writer of this.#dirty) {
-      const { max, gc } = writer;
       this.#count(writer, -1);
-      // A writer of which we have seen nothing (`max` and `gc` are 0) is left out of the sum.
-      const isEmpty = max + gc === 0;
+      // A writer whose first write we have not seen is left out of the sum.
+      const isEmpty = writer.max === 0;
       if (!isEmpty) this.#hashVersion(writer);
       writer.low = isEmpty ? 0 : this.#hash.low | 0;
       writer.high = isEmpty ? 0 : this.#hash.high | 0;
@@ -158,7 +157,7 @@ export class WriterLog implements WriterLogView {
     const writer = this.#writer(name);
     if (to <= writer.max || to <= from) return;
     if (writer.ahead.length === 0 && from <= writer.max) {
-      this.#become(writer, to, writer.gc);
+      this.#become(writer, to);
       return;
     }
     if (writer.ahead === NO_RUNS) writer.ahead = [];
@@ -182,7 +181,7 @@ export class WriterLog implements WriterLogView {
     if (ahead.length > 2 * AHEAD_MAX) ahead.length = 2 * AHEAD_MAX;
     if (ahead.length >= 2 * GAPS_MAX) this.#gappy.add(name);
     else this.#gappy.delete(name);
-    if (max > writer.max) this.#become(writer, max, writer.gc);
+    if (max > writer.max) this.#become(writer, max);
   }
 
   /**
@@ -193,7 +192,7 @@ export class WriterLog implements WriterLogView {
   collect(name: string, gc: number): void {
     this.cover(name, gc - 1, gc);
     const writer = this.#writer(name);
-    if (gc > writer.gc) this.#become(writer, writer.max, gc);
+    writer.gc = Math.max(writer.gc, gc);
   }
 
   /**
@@ -203,7 +202,7 @@ export class WriterLog implements WriterLogView {
   forget(name: string): boolean {
     const writer = this.#writers.get(name);
     if (!writer || writer.length > 0) return false;
-    this.#become(writer, 0, 0);
+    this.#become(writer, 0);
     this.#writers.delete(name);
     this.#lastName = undefined;
     this.#gappy.delete(name);
@@ -228,9 +227,8 @@ export class WriterLog implements WriterLogView {
     return writer;
   }
 
-  #become(writer: Writer, max: number, gc: number): void {
+  #become(writer: Writer, max: number): void {
     writer.max = max;
-    writer.gc = gc;
     if (writer.isDirty) return;
     writer.isDirty = true;
     this.#dirty.push(writer);
@@ -243,7 +241,7 @@ export class WriterLog implements WriterLogView {
       writer.nameLow = hash.low | 0;
       writer.nameHigh = hash.high | 0;
     }
-    hash.ofVersion(writer.nameLow, writer.nameHigh, writer.max, writer.gc);
+    hash.ofVersion(writer.nameLow, writer.nameHigh, writer.max);
   }
 
   #count({ low, high }: Writer, sign: 1 | -1): void {

@@ -71,6 +71,22 @@ it('an idle registry starts no exchanges, and a member without it is not taken f
   expect([clusters[0].map('hearsay.services').peers.length, late.registry().all('web').length]).toEqual([3, 3]);
 });
 
+it('an idle exchange ends with the checksums, also with a member that started after tombstones were collected', async () => {
+  const { sim, clusters, start } = await programs(['a']);
+  const options = { certificateIntervalMs: 1000 };
+  const first = clusters[0].map('m', options);
+  first.set('kept', 'v');
+  first.set('deleted', 'v');
+  first.delete('deleted');
+  await sim.untilAsync(() => first.stats.tombstones === 0, 60_000);
+  const late = (await start('b')).map('m', options);
+  const sum = (name) => first.stats[name] + late.stats[name];
+  await sim.runAsync(20_000);
+  const [packets, exchanges] = [sum('packetsSent'), sum('exchanges')];
+  await sim.runAsync(30_000);
+  expect((sum('packetsSent') - packets) / (sum('exchanges') - exchanges)).toBeLessThan(3);
+});
+
 it('the queue of due maps agrees with a plain search', () => {
   const [queue, times, random] = [new DueQueue(), new Map(), new Prng(1)];
   for (const _ of range(3000)) {
