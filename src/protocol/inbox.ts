@@ -6,6 +6,7 @@ import type { PacketEnvelope } from '../wire/packet.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
 import { HEARTBEAT, type Sequences } from './base/sequences.ts';
 import { countReject } from './base/stats.ts';
+import type { Pauses } from './detector/pauses.ts';
 import type { Ring } from './detector/ring.ts';
 import type { RingRepair } from './fast/ring-repair.ts';
 import type { Rumors } from './gossip/rumors.ts';
@@ -43,6 +44,7 @@ export interface InboxParts {
   readonly responder: Responder;
   readonly sequences: Sequences;
   readonly layers: Layers;
+  readonly pauses: Pauses;
   readonly ring: Ring;
   readonly repair: RingRepair;
 }
@@ -215,8 +217,9 @@ export class Inbox {
         ({ packet } = record);
         this.#parts.gate.begin(packetLength(codec, packet));
       }
-      if (record.kind === MESSAGE.suspect || record.kind === MESSAGE.dead) this.#remind(record, packet, incarnation);
-      else this.#dispatch(nowMs, record, packet);
+      if (record.kind !== MESSAGE.suspect && record.kind !== MESSAGE.dead) this.#dispatch(nowMs, record, packet);
+      // The accusations in a backlog were sent before our refutation, so their senders have not missed it.
+      else if (!this.#parts.pauses.hasBacklog(nowMs)) this.#remind(record, packet, incarnation);
     }
   }
 
@@ -306,7 +309,7 @@ export class Inbox {
         break;
       }
       case MESSAGE.indirectPing:
-        responder.indirectPing(nowMs, record, from);
+        responder.indirectPing(nowMs, record, from, this.#parts.pauses.hasBacklog(nowMs));
         break;
       case MESSAGE.ack: {
         const waiting = sequences.get(record.number);

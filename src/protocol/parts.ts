@@ -268,6 +268,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const validation = new AddressValidation(context, membership, outbox, sequences);
   const inbox = new Inbox({
     context,
+    pauses,
     fastMerged,
     validation,
     envelope: packetEnvelope,

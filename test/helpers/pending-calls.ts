@@ -3,7 +3,17 @@
 import { Flow } from '../../src/sim/time/flow.ts';
 
 const pending = new Map();
-const { during } = Flow.prototype;
+const { during, wait } = Flow.prototype;
+let testsEnded = 0;
+
+// Programs also use runAsync() as their sleep. Such a wait never returns once its test has ended.
+Flow.prototype.wait = function (endMs, condition) {
+  const test = testsEnded;
+  return new Promise((resolve, reject) => {
+    const waited = wait.call(this, endMs, () => test < testsEnded || condition());
+    waited.then((isMet) => test === testsEnded && resolve(isMet), reject);
+  });
+};
 
 Flow.prototype.during = function (node, promise) {
   const end = () => pending.delete(promise);
@@ -12,8 +22,9 @@ Flow.prototype.during = function (node, promise) {
   return during.call(this, node, promise);
 };
 
-/** Ends the simulated processes that still await a call. */
+/** Ends the simulated processes that still await a call, and all waits. */
 export function endPendingCalls() {
   for (const node of pending.values()) node.isUp = false;
   pending.clear();
+  testsEnded++;
 }

@@ -6,3 +6,7 @@ it('a third of the members recover on a host with six times their idle CPU', asy
   const setting = { members: 24, starved: 8, zones: 1, joiners: 1 };
   expect((await runStarvedTrial(1, { setting })).problem).toBeUndefined();
 });
+
+it('a slow member is not kept busy with notices of its return', async () => {
+  expect((await runStarvedTrial(10)).problem).toBeUndefined();
+});

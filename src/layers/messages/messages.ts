@@ -148,6 +148,8 @@ class Messages implements Layer {
         requestKind: REQUEST_KIND.declaredDead,
         data: NO_DATA,
         timeoutMs: NOTICE_MS,
+        // Several members send this notice, and its receiver may still be slow.
+        steadyAttempts: 0,
       };
       this.#asker.ask(nowMs, notice, answer);
     } else if (name === 'written') this.written(nowMs, args, () => answer(undefined));

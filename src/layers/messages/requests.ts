@@ -53,6 +53,8 @@ export interface AskRequest {
   readonly requestKind: number;
   readonly data: Uint8Array;
   readonly timeoutMs: number;
+  /** The attempts after which retransmission backs off. Default STEADY_ATTEMPTS. */
+  readonly steadyAttempts?: number;
 }
 
 /** Result of the command `ask`. */
@@ -80,6 +82,7 @@ interface Ask {
   readonly silent: string[];
   readonly answers: MemberAnswer[];
   readonly timeoutMs: number;
+  readonly steadyAttempts: number;
   /** The deadline for answers. It is set only after the last request was sent. */
   endMs: number;
   readonly done: (result: AskResult) => void;
@@ -124,7 +127,7 @@ export class Asker {
    */
   ask(
     nowMs: number,
-    { to, requestKind, data, timeoutMs }: AskRequest,
+    { to, requestKind, data, timeoutMs, steadyAttempts = STEADY_ATTEMPTS }: AskRequest,
     done: (result: AskResult | Error) => void,
   ): void {
     if (this.#asks.size >= this.#asksMax) {
@@ -135,7 +138,7 @@ export class Asker {
     const request = new ByteWriter(5 + data.length).u8(requestKind).u32(timeoutMs).bytes(data).finish();
     const waiting = new Map<string, MemberRef | undefined>(to.map((name) => [name, undefined]));
     const endMs = Number.POSITIVE_INFINITY;
-    const ask: Ask = { id, data: request, waiting, silent: [], answers: [], timeoutMs, endMs, done };
+    const ask: Ask = { id, data: request, waiting, silent: [], answers: [], timeoutMs, steadyAttempts, endMs, done };
     this.#asks.set(id, ask);
     this.#dropGone(ask);
     for (const name of waiting.keys()) this.#fresh.push({ ask, to: name, dueMs: nowMs });
@@ -201,7 +204,7 @@ export class Asker {
       this.onAnswer(ask.id, to, Uint8Array.of(OUTCOME.unable));
       return 0;
     }
-    const dueMs = nowMs + backoffMs(REPEAT, attempts + 2 - STEADY_ATTEMPTS, 0);
+    const dueMs = nowMs + backoffMs(REPEAT, attempts + 2 - ask.steadyAttempts, 0);
     const at = this.#repeats.findLastIndex((other) => other.dueMs <= dueMs) + 1;
     this.#repeats.splice(at, 0, { ask, to, dueMs, attempts: attempts + 1 });
     return ask.data.length > PACKET_DATA_MAX ? STREAM_WEIGHT : 1;

@@ -29,6 +29,7 @@ interface Check {
   readonly accusations: readonly Accusation[];
   readonly poll: MajorityPoll | undefined;
   readonly pings: Ping[];
+  readonly startMs: number;
   round: number;
   token: number;
 }
@@ -67,12 +68,15 @@ export class AccusationChecks {
     const { config, farthest, scope, timers } = this.#context;
     const policy = scope.has(slot) ? policyOf(this.#context, slot) : SWIM;
     const sinceSilenceMs = timers.nowMs - this.silenceMs;
-    const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, sinceSilenceMs, isCredible);
+    const sinceAnswerMs = timers.nowMs - this.answerMs;
+    const checkMs = policy.checkMs(config, sinceAnswerMs, sinceSilenceMs, isCredible);
     const extraMs = allowanceMs(this.#context, slot);
     // `extraMs` has two parts: the member's round trip, and the process pauses that it has announced. In a mass failure
     // (another accused member has just failed to answer), add only the round trip. The accuser has already waited for
     // the pauses, and otherwise every member that forwards the declaration would wait for them again.
-    return checkMs + (isCredible && sinceSilenceMs < extraMs ? farthest.allowanceMs(slot) : extraMs);
+    // When accusations also prove wrong, a partition may have healed, and the accuser has waited while it was cut off.
+    const isMassFailure = isCredible && sinceSilenceMs < extraMs && sinceAnswerMs >= extraMs;
+    return checkMs + (isMassFailure ? farthest.allowanceMs(slot) : extraMs);
   }
 
   /**
@@ -125,7 +129,9 @@ export class AccusationChecks {
     }
     // If our timer was late, acks may still be unread, or their senders may be as busy as we are.
     const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
-    if (check.round < ROUNDS || isLate || check.poll?.indirectAckMs) {
+    // A check takes longer when another accusation has proved wrong since it began.
+    const isExtended = this.answerMs >= check.startMs && nowMs < check.startMs + this.#durationOf(check);
+    if (check.round < ROUNDS || isLate || isExtended || check.poll?.indirectAckMs) {
       this.#nextRound(nowMs, id, check, lateMs);
       return;
     }
@@ -151,7 +157,8 @@ export class AccusationChecks {
         if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
       }
       if (accusations.length === 0) continue;
-      const check = { accusations, poll: this.#pollFor(nowMs, accusations), pings: [], round: 0, token: 0 };
+      const poll = this.#pollFor(nowMs, accusations);
+      const check = { accusations, poll, pings: [], startMs: nowMs, round: 0, token: 0 };
       this.#running.set(++this.#lastId, check);
       this.#nextRound(nowMs, this.#lastId, check, 0);
     }
@@ -185,9 +192,12 @@ export class AccusationChecks {
     // Send the majority poll only from the second round of pings on, because the first round disproves most wrong
     // accusations.
     if (check.round > 1) check.poll?.send();
-    const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
-    const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, config.probeTimeoutMs);
+    const waitMs = Math.ceil(this.#durationOf(check) / ROUNDS) + Math.min(lateMs, config.probeTimeoutMs);
     check.token = timers.schedule(nowMs + waitMs, TIMER.accusationCheck, id);
+  }
+
+  #durationOf({ accusations }: Check): number {
+    return Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
   }
 
   #onAck(nowMs: number, id: number, answered: Accusation): void {

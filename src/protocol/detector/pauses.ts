@@ -12,6 +12,7 @@ export class Pauses {
   #token = 0;
   #lastMs = LONG_AGO_MS;
   #keptMs = 0;
+  #resumedMs = LONG_AGO_MS;
 
   constructor(context: Context) {
     this.#context = context;
@@ -21,6 +22,7 @@ export class Pauses {
   note(nowMs: number, lateMs: number): void {
     if (lateMs < PAUSE_MS) return;
     const { config, self, timers } = this.#context;
+    this.#resumedMs = nowMs;
     const level = pauseLevel(lateMs);
     if (!self.isFast || config.sharesProcess || level < self.pauseLevel) return;
     // Several late timers may report the same pause, so count it only once.
@@ -29,6 +31,16 @@ export class Pauses {
     timers.cancel(this.#token);
     this.#token = timers.schedule(nowMs + this.#keptMs, TIMER.pausesForgotten, 0);
     this.announce(level);
+  }
+
+  /**
+   * True while we read the packets that have waited in the socket during a pause. Their senders have mostly given up. The
+   * overdue timers may fire before or after the socket is read.
+   */
+  hasBacklog(nowMs: number): boolean {
+    const { config, self, timers } = this.#context;
+    const isOverdue = nowMs - (timers.nextMs() ?? nowMs) >= PAUSE_MS;
+    return self.isFast && !config.sharesProcess && (isOverdue || nowMs - this.#resumedMs < config.ringTimeoutMs);
   }
 
   announce(level: number): void {

@@ -241,6 +241,7 @@ export class RingProbe extends Ping<ProbeParts> {
     const { awareness, stats } = this.port.context;
     stats.ringProbesAcked++;
     this.#isAcked = true;
+    if (this.isSkipped) this.port.suspicions.cutOffMs = nowMs;
     awareness.apply(-1);
     noteAck(nowMs, this, ext);
     this.#finish();
@@ -262,6 +263,7 @@ export class RingProbe extends Ping<ProbeParts> {
     const isAsked = isUnverified ? !unverified.isFlooded : reachability.isInDoubt;
     this.#giveUpPackets();
     stats.ringProbesDoubted++;
+    this.port.suspicions.cutOffMs = nowMs;
     if (this.isSkipped) this.#ring.forgetNeighbours();
     if (!isUnverified) awareness.apply(1);
     if (isAsked) this.#askByStream(nowMs);

@@ -13,7 +13,7 @@ import type { AccusationChecks } from './accusation-checks.ts';
 import type { Investigations, RunningSuspicion } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import type { Ping } from './ping.ts';
-import { allowanceMs, policyOf } from './policies.ts';
+import { allowanceMs, announcedPauseMs, policyOf } from './policies.ts';
 import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs } from './timing.ts';
 import { type EventOf, SUSPICION } from './transitions.ts';
 
@@ -25,6 +25,8 @@ const RETURNS_MIN = 3;
 
 /** Runs the suspicions of an engine through the stages of SUSPICION (protocol §12). */
 export class Suspicions implements SuspicionTimers {
+  /** The time of the last sign that we were cut off: an accusation against us, or a silence that was no failure. */
+  cutOffMs = LONG_AGO_MS;
   readonly #context: Context;
   readonly #investigations: Investigations;
   readonly #membership: Membership;
@@ -82,6 +84,7 @@ export class Suspicions implements SuspicionTimers {
 
   onRefutation(nowMs: number, wasDead: boolean): void {
     this.#checks.answerMs = nowMs;
+    this.cutOffMs = nowMs;
     if (!wasDead) return;
     this.#returns.note(nowMs);
     if (this.#returns.isMany(nowMs, this.#context.scope.memberCount, RETURNS_MIN))
@@ -90,6 +93,7 @@ export class Suspicions implements SuspicionTimers {
 
   /** Checks all suspects again. We may have been cut off ourselves, so they get another chance to refute. */
   checkAll(nowMs: number): void {
+    this.cutOffMs = nowMs;
     for (const running of this.#investigations.all('suspicion')) this.#check(nowMs, running);
   }
 
@@ -209,7 +213,11 @@ export class Suspicions implements SuspicionTimers {
     let waitMs = 0;
     if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
     else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
-    return Math.max(waitMs, running.poll?.indirectAckMs ?? 0);
+    // The time for which we were cut off does not count towards the pauses that the suspect has announced. Signs that come
+    // after the suspicion's normal end are ignored, or they could defer it for ever.
+    const sinceMs = Math.min(this.cutOffMs, running.suspicion.startMs + config.fastSuspicionMs);
+    const pauseMs = sinceMs + announcedPauseMs(this.#context, running.slot) - nowMs;
+    return Math.max(waitMs, pauseMs, running.poll?.indirectAckMs ?? 0);
   }
 
   /**

@@ -179,11 +179,10 @@ export class Responder {
     return this.#context.config.pingPayload?.() ?? this.#layers.plainAckPayload(nowMs, slot);
   }
 
-  indirectPing(nowMs: number, record: RecordView, from: Address): void {
+  /** Pings a member for the sender, unless the request has waited for so long that it `isExpired`. */
+  indirectPing(nowMs: number, record: RecordView, from: Address, isExpired: boolean): void {
     const { config, members, self, stats, timers } = this.#context;
     stats.relaysAsked++;
-    // When our timers are overdue, the request has waited in the socket too, and its sender has given up.
-    const isExpired = self.isFast && nowMs - (timers.nextMs() ?? nowMs) > config.probeTimeoutMs;
     if (isExpired || !this.#gate.mayAsk()) {
       stats.relaysRefused++;
       return;
