@@ -2,7 +2,6 @@ import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
 import { SERVICE } from '../calls/request.ts';
 import { callLayer } from '../layers/call.ts';
-import { withoutBatches } from '../protocol/base/events.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
@@ -32,6 +31,7 @@ import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
+import { perMessage, type TopicBatch } from './events/topic-batch.ts';
 import { ClusterAdmin } from './features/admin.ts';
 import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
@@ -136,7 +136,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventBatcher<GossipEvent | Published>;
+  readonly #slices: EventBatcher<GossipEvent | TopicBatch | Published>;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
@@ -730,7 +730,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #sink(): RuntimeSink {
     return {
-      events: (events, taken) => this.#slices.push(withoutBatches(events), taken, laneOf(events)),
+      events: (events, taken) => this.#slices.push(perMessage(events), taken, laneOf(events)),
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
         if (code) this.#warn(code, fields, message);

@@ -78,6 +78,7 @@ export function entryIdOf(batchId: string, index: number): string {
   return String.fromCharCode(sum & 255, (sum >>> 8) & 255) + batchId.slice(2);
 }
 
-function endOfEntry(batch: Uint8Array, at: number): number {
+/** The end of the message whose entry begins at this offset. */
+export function endOfEntry(batch: Uint8Array, at: number): number {
   return at + BATCH_ENTRY_BYTES + (batch[at] as number) + ((batch[at + 1] ?? 0) << 8);
 }

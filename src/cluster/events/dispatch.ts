@@ -11,6 +11,7 @@ import { CLUSTER_EVENTS, type ClusterEventMap, type LayerEvent, messageOf, publi
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 import { memberAt } from './member-at-event.ts';
+import type { TopicBatch } from './topic-batch.ts';
 
 /**
  * Several members may notify this node that they had declared it dead. Notices within this time of the first one cause
@@ -49,7 +50,12 @@ export class Dispatch {
     checkEventNames('a cluster', cluster, CLUSTER_EVENTS);
   }
 
-  deliver(event: GossipEvent): void {
+  deliver(event: GossipEvent | TopicBatch): void {
+    if (event.type === 'topicBatch') event.deliverNext(this.#receivers.subscriptions());
+    else this.#deliverEvent(event);
+  }
+
+  #deliverEvent(event: GossipEvent): void {
     const cluster = this.#cluster;
     const { name } = cluster;
     switch (event.type) {

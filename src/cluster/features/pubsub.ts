@@ -25,6 +25,8 @@ import { type PublishOptions, Subscriptions, selfOption } from './topics.ts';
 
 /** The minimum time between two warnings with the same code, ms. */
 const WARNING_PAUSE_MS = 10_000;
+/** Messages that follow each other within this time belong to a burst, ms. */
+const BURST_MS = 0.02;
 
 /** A chunk of published messages. It is queued once for each message, and `at` moves on with each delivery. */
 export interface Published {
@@ -51,7 +53,7 @@ export class PubSub implements TopicsPort {
   readonly clock: Clock;
   readonly subscriptions: Subscriptions;
   readonly subscriber: Subscriber;
-  readonly counters = new TopicCounters(() => this.#taskMs ?? this.#beginTask());
+  readonly counters = new TopicCounters(() => this.#taskMs ?? this.#readClock());
   readonly #parts: PubSubParts;
   readonly #prng: Prng;
   readonly #warnedMs = new Map<WarningCode, number>();
@@ -61,6 +63,7 @@ export class PubSub implements TopicsPort {
   #lastGap: GossipEvent | undefined;
   /** The time of the running task. It spares a burst one reading of the clock per message. */
   #taskMs: number | undefined;
+  #readMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(parts: PubSubParts) {
@@ -103,11 +106,15 @@ export class PubSub implements TopicsPort {
     return sent;
   }
 
-  #beginTask(): number {
+  #readClock(): number {
+    const lastMs = this.#readMs;
+    this.#readMs = this.clock.now();
+    // For a single message, a callback at the end of the task would cost more than it saves.
+    if (this.#readMs - lastMs > BURST_MS) return this.#readMs;
     this.afterTask(() => {
       this.#taskMs = undefined;
     });
-    this.#taskMs = this.clock.now();
+    this.#taskMs = this.#readMs;
     return this.#taskMs;
   }
 

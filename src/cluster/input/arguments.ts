@@ -122,10 +122,12 @@ export function optionsArgument<K extends string>(
   options: unknown,
   forms: Forms<Record<K, unknown>>,
 ): Readonly<Partial<Record<K, unknown>>> {
-  const known = Object.keys(forms);
-  if (!isRecord(options)) throw invalidArgument(invalidValue('options', options, `an object with ${known.join(', ')}`));
-  const unknown = unknownKeys('', options, known);
-  if (unknown.length > 0) throw invalidArgument(unknown.join('; '));
+  if (!isRecord(options))
+    throw invalidArgument(invalidValue('options', options, `an object with ${Object.keys(forms).join(', ')}`));
+  // This runs for each message, so valid options cost no allocation.
+  for (const key in options)
+    if (!Object.hasOwn(forms, key) && Object.hasOwn(options, key))
+      throw invalidArgument(unknownKeys('', options, Object.keys(forms)).join('; '));
   return converted(options, forms) as Readonly<Partial<Record<K, unknown>>>;
 }
 

@@ -27,14 +27,3 @@ export function splitBatch(event: PayloadEvent): GossipEvent[] {
     return entries.map((payload) => ({ type: 'layer', layer: event.layer, from, payload, feature: event.feature }));
   return entries.map((payload) => ({ type: 'message', from, address: event.address, payload, via: event.via }));
 }
-
-/** The same events, with each batch split. */
-export function withoutBatches(events: readonly GossipEvent[]): readonly GossipEvent[] {
-  if (!events.some(isBatchEvent)) return events;
-  const all: GossipEvent[] = [];
-  for (const event of events) {
-    if (isBatchEvent(event)) all.push(...splitBatch(event));
-    else all.push(event);
-  }
-  return all;
-}

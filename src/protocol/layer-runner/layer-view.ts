@@ -74,6 +74,8 @@ export class LayerViews {
       },
       position: (index) => order().positions[index] as number,
       positionOf: (name) => {
+        // Each broadcast asks for our own position.
+        if (name === this.#context.config.name) return positionAt(members, members.selfSlot);
         const bytes = bytesOf(name);
         const slot = members.find(bytes);
         return slot < 0 ? ringPosition(bytes) : positionAt(members, slot);
