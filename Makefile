@@ -3,13 +3,14 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
 SEEDS ?= 200
-# Prints failures and a summary; in a terminal also a dot for each test.
-VITEST := node_modules/.bin/vitest run --reporter=$$([ -t 2 ] && echo dot || echo minimal)
+TAGS ?= !long
+# Prints the slowest tests, failures and a summary; in a terminal also a dot for each test.
+VITEST = $(NODE_TS) node_modules/vitest/vitest.mjs run --reporter=./scripts/slowest-tests.ts --reporter=$$([ -t 2 ] && echo dot || echo minimal)
 INSTALLED := node_modules/.hearsay-installed
 # Node 20 needs a loader to run TypeScript.
 NODE_TS := node --import ./scripts/typescript.mjs
@@ -65,7 +66,7 @@ datacenters: build ## One cluster in three datacenters: a crash, a zone cut off,
 quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
 	@$(NODE_TS) scripts/quick.mjs
 
-test: build ## Build, check, and run all tests but interop and heavy fuzzing; sweeps in their short form
+test: build ## Build, check, and run the short tests, which cover each guarantee
 ifdef ARGS
 	@$(MAKE) --no-print-directory check
 	@$(VITEST) $(ARGS)
@@ -73,14 +74,17 @@ else
 	@$(MAKE) --no-print-directory -j2 test-pure test-system
 endif
 
+test-long: build ## Run the tests that `make test` leaves out: trials, large clusters, the command line, the package
+	@$(MAKE) --no-print-directory -j2 -o check test-pure test-system TAGS=long
+
 # The tests in virtual time take the processors while the others wait for sockets and processes.
 # Both runs would write one cache of durations, and the others need it more, to start their longest files first.
 test-pure:
-	@$(VITEST) --project=pure --no-cache
+	@$(VITEST) --project=pure --no-cache --tags-filter='$(TAGS)'
 
 # A test packs the package and rewrites package.json for that, so the check comes first.
 test-system: check
-	@$(VITEST) --project='!pure'
+	@$(VITEST) --project='!pure' --tags-filter='$(TAGS)'
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
 	@node scripts/check.mjs

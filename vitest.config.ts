@@ -34,19 +34,29 @@ const isSweeping = process.env['HEARSAY_SWEEPS'] === '1';
 /** `make coverage`. Vitest can attribute code only to the sources that it has loaded itself. */
 const isCovering = process.argv.includes('--coverage');
 
+const isLong = (source: string): boolean => /^\/\/ @module-tag long$/m.test(source);
+/** For each filter of the Makefile: whether a file may have a test that it selects. */
+const FILTERS: Readonly<Record<string, (source: string) => boolean>> = {
+  sweep: (source) => source.includes('/sweep.ts'),
+  long: (source) => isLong(source) || source.includes('/long.ts'),
+  '!long': (source) => !isLong(source),
+};
+
 /** Vitest has to import a file to see its tags. Reading it is much cheaper. */
-function filesWithoutSweeps(): string[] {
+function filteredFiles(): string[] {
+  const [, mayMatch] = Object.entries(FILTERS).find(([tag]) => process.argv.includes(`--tags-filter=${tag}`)) ?? [];
+  if (!mayMatch) return [];
   return readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
     .map((name) => `test/${name.replaceAll('\\', '/')}`)
     .filter((file) => file.endsWith('.test.ts'))
-    .filter((file) => !readFileSync(new URL(file, import.meta.url), 'utf8').includes('/sweep.ts'));
+    .filter((file) => !mayMatch(readFileSync(new URL(file, import.meta.url), 'utf8')));
 }
 
 export default defineConfig({
   test: {
     // Many tests wait for sockets and processes, so there are more workers than processors. Sweeps only compute.
     maxWorkers: availableParallelism() + (isSweeping ? 0 : 2),
-    exclude: [...configDefaults.exclude, INTEROP, ...(isSweeping ? ['examples/**', ...filesWithoutSweeps()] : [])],
+    exclude: [...configDefaults.exclude, INTEROP, ...filteredFiles(), ...(isSweeping ? ['examples/**'] : [])],
     sequence: { groupOrder: 1 },
     // Each worker is a process that runs one file after the other. Loading the engine takes seconds of CPU time.
     pool: 'forks',
@@ -73,6 +83,7 @@ export default defineConfig({
     passWithNoTests: false,
     tags: [
       { name: 'slow', description: 'Files that take more than a second. `make quick` leaves them out.' },
+      { name: 'long', description: 'Tests that `make test` leaves to `make test-long`.' },
       { name: 'sweep', description: 'Tests with a full form, which `make sweeps` runs.' },
     ],
     projects: [

@@ -2,6 +2,7 @@
 // Alarms that come in bursts, fail, and end their hosts.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { startActors } from './world.ts';
 
@@ -28,20 +29,24 @@ async function start(hosts, options) {
 test.each([
   [undefined, 128],
   [3, 3],
-])('with alarmConcurrency %s, %i handlers of a burst run at once, and each once', async (alarmConcurrency, most) => {
-  const seen = { running: 0, most: 0, runs: 0 };
-  async function alarm() {
-    seen.runs++;
-    seen.most = Math.max(seen.most, ++seen.running);
-    await sleep(50);
-    seen.running--;
-  }
-  const { sim, sleep, setAll, host } = await start(1, { alarm, alarmConcurrency });
-  await setAll(keysTo(300), 1000);
-  await sim.runAsync(8000);
-  expect(seen).toEqual({ running: 0, most, runs: 300 });
-  expect(() => host('odd', { alarmConcurrency: 0 })).toThrow('alarmConcurrency: expected a whole number from 1');
-});
+])(
+  'with alarmConcurrency %s, %i handlers of a burst run at once, and each once',
+  LONG,
+  async (alarmConcurrency, most) => {
+    const seen = { running: 0, most: 0, runs: 0 };
+    async function alarm() {
+      seen.runs++;
+      seen.most = Math.max(seen.most, ++seen.running);
+      await sleep(50);
+      seen.running--;
+    }
+    const { sim, sleep, setAll, host } = await start(1, { alarm, alarmConcurrency });
+    await setAll(keysTo(300), 1000);
+    await sim.runAsync(8000);
+    expect(seen).toEqual({ running: 0, most, runs: 300 });
+    expect(() => host('odd', { alarmConcurrency: 0 })).toThrow('alarmConcurrency: expected a whole number from 1');
+  },
+);
 
 test('the actor of the next alarm loads ahead, and a slow load does not undo a call', async () => {
   const store = memoryStore();

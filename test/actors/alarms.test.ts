@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 // Alarms of hosts with default options, with and without a store.
 import { describe, expect, test } from 'vitest';
 import { ALARM_POLL_MS, POLL_ALARMS_MAX } from '../../src/actors/alarms/scheduler.ts';

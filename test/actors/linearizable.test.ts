@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { LISTS, perform, violations, withoutFencing } from './history.ts';
 import { startActors } from './world.ts';
@@ -83,7 +84,7 @@ test("each key's history is linearizable", SWEEP, async () => {
   expect(acknowledged).toBeGreaterThan(20 * seeds.length);
 });
 
-test('without the check of the fencing token it is not', async () => {
+test('without the check of the fencing token it is not', LONG, async () => {
   let problems = [];
   // Seed 10 is the first that shows it. A change of the simulation may need later ones.
   for (let seed = 10; seed < 60 && problems.length === 0; seed++) ({ problems } = await trial(seed, withoutFencing));

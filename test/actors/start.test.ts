@@ -1,6 +1,7 @@
 // The start of a host: when it becomes ready, and what it says while it is not.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { startActors } from './world.ts';
 
 const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n } };
@@ -48,7 +49,7 @@ test('a wait names the host that does not reply, and the quorum that is missing'
   sim.crash('h0');
 });
 
-test('each host warns once while the quorum has no spare, and not when a start passes through that', async () => {
+test('each host warns once while the quorum has no spare, and not when a start passes through that', LONG, async () => {
   const { sim, host, logs } = await startActors(3, { ...COUNTERS, quorum: 3 });
   host('h3');
   await sim.runAsync(120_000);

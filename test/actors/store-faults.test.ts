@@ -7,6 +7,7 @@ import { shardHealthMetrics } from '../../src/agent/metrics/shards.ts';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
 import { shardsText } from '../../src/cli/operator/shards.ts';
 import { shardMetrics } from '../../src/metrics/shards.ts';
+import { LONG } from '../helpers/long.ts';
 import { startActors } from './world.ts';
 
 const COUNTERS = { count: undefined, init: () => ({ n: 0 }), methods: { add: (state) => ++state.n } };
@@ -210,18 +211,22 @@ test('two copies that are offered to each other after a pause become one at once
   expect([isSettled, hosts.length, sim.nowMs < 6500]).toEqual([true, 2, true]);
 });
 
-test('large states that change at once in one shard go in commits of a bounded size, and have known outcomes', async () => {
-  const [database, sizes, stateLength] = [memoryStore(), [], 900_000];
-  // 10 MB a second, so that all states together would take longer than `timeoutMs`.
-  const commit = async (...args) => {
-    sizes.push([...args[3].values()].reduce((sum, { json }) => sum + json.length, 0));
-    await new Promise((resolve) => caller.shards.clock.after(sizes.at(-1) / 10_000, resolve));
-    return database.commit(...args);
-  };
-  const init = () => ({ n: 0, text: 'x'.repeat(stateLength) });
-  const { caller } = await startActors(1, { ...COUNTERS, count: 1, init, store: { ...database, commit } });
-  expect(await addAll(caller, keysTo(60))).toEqual([1]);
-  // These would take longer than their callers wait.
-  expect(await addAll(caller, keysTo(120))).toEqual([2, 1, 'ERR_STORE_FAILED']);
-  expect(Math.max(...sizes)).toBeLessThan(COMMIT_CHARACTERS + stateLength);
-});
+test(
+  'large states that change at once in one shard go in commits of a bounded size, and have known outcomes',
+  LONG,
+  async () => {
+    const [database, sizes, stateLength] = [memoryStore(), [], 900_000];
+    // 10 MB a second, so that all states together would take longer than `timeoutMs`.
+    const commit = async (...args) => {
+      sizes.push([...args[3].values()].reduce((sum, { json }) => sum + json.length, 0));
+      await new Promise((resolve) => caller.shards.clock.after(sizes.at(-1) / 10_000, resolve));
+      return database.commit(...args);
+    };
+    const init = () => ({ n: 0, text: 'x'.repeat(stateLength) });
+    const { caller } = await startActors(1, { ...COUNTERS, count: 1, init, store: { ...database, commit } });
+    expect(await addAll(caller, keysTo(60))).toEqual([1]);
+    // These would take longer than their callers wait.
+    expect(await addAll(caller, keysTo(120))).toEqual([2, 1, 'ERR_STORE_FAILED']);
+    expect(Math.max(...sizes)).toBeLessThan(COMMIT_CHARACTERS + stateLength);
+  },
+);

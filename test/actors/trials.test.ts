@@ -12,12 +12,13 @@ import { SimulatedHostTestbed } from '../../src/sim/chaos/shards/simulated-testb
 import { Simulation } from '../../src/sim/simulation.ts';
 import { runActorTrial } from '../../src/sim/trial/actor-trial.ts';
 import { Prng } from '../../src/util/prng.ts';
-import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { seedsTo, sweep } from '../helpers/sweep.ts';
 
 // Guarantees actor-8 and actor-9
 test.each([...seedsTo(sweep(2, 16)), 384])(
   'money and alarms are kept, and calls work again after faults (seed %i)',
-  SWEEP,
+  LONG_SWEEP,
   async (seed) => {
     expect((await runActorTrial(seed)).problem).toBeUndefined();
   },
@@ -27,7 +28,7 @@ test.each([
   ['silent death after a long pause ends as a fault with its pause allowance', 8000, false, 6000],
   ['crash after a long pause ends as a fault when all have seen it', 8000, true, 100],
   ['silent death without a pause ends as a fault at once', 0, false, 0],
-])("a host's %s", async (_, pauseMs, closeSockets, faultMs) => {
+])("a host's %s", LONG, async (_, pauseMs, closeSockets, faultMs) => {
   const simulation = new Simulation({ seed: 1, history: 0, shareKernels: false });
   const crash = simulation.crash.bind(simulation);
   vi.spyOn(simulation, 'crash').mockImplementation((name) => crash(name, { closeSockets }));

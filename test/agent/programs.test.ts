@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test, vi } from 'vitest';
 import { actors, CallRefused } from '../../src/actors/index.ts';
 import { programRoutes } from '../../src/agent/api/programs.ts';

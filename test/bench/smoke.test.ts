@@ -7,7 +7,8 @@ import { versusReport } from '../../bench/versus/report.ts';
 import { insertBetweenMarkers } from '../../scripts/markers.mjs';
 import { benchBackends, type CaseResult, measure, SMOKE } from '../../src/bench/harness.ts';
 import { SUITES } from '../../src/bench/suites.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const cases = SUITES.flatMap((suite) => suite.cases.map((each) => ({ id: `${suite.name}/${each.name}`, suite, each })));
 
@@ -77,16 +78,20 @@ describe('comparisons', () => {
   // The short form has one comparison of maps and one of whole nodes, and leaves out the simulated cluster.
   const versus = VERSUS.filter(({ id }) => sweep(!/^(maps-\d{4,}|node-enters|node-joins|sim-periods)$/.test(id), true));
 
-  test.each(versus)('comparison $id: our kernels and plain JavaScript give the same result', SWEEP, async (each) => {
-    const measured = await measureVersus(each, programs, SMOKE);
-    const names = [
-      ...benchBackends().map((backend) => backend.name),
-      ...(each.plain ? ['plain'] : []),
-      ...(each.inCache ? ['floor'] : []),
-    ];
-    expect(Object.keys(measured.timings)).toEqual(names);
-    expect(measured.view).not.toBe('');
-  });
+  test.each(versus)(
+    'comparison $id: our kernels and plain JavaScript give the same result',
+    LONG_SWEEP,
+    async (each) => {
+      const measured = await measureVersus(each, programs, SMOKE);
+      const names = [
+        ...benchBackends().map((backend) => backend.name),
+        ...(each.plain ? ['plain'] : []),
+        ...(each.inCache ? ['floor'] : []),
+      ];
+      expect(Object.keys(measured.timings)).toEqual(names);
+      expect(measured.view).not.toBe('');
+    },
+  );
 
   test('a comparison whose contenders give different results fails', async () => {
     const [each] = VERSUS;

@@ -1,3 +1,4 @@
+// @module-tag long
 import { describe, expect, test } from 'vitest';
 import { Calls, INBOUND_BYTES_MAX, LINK_IDLE_MS } from '../../src/calls/calls.ts';
 import { FRAME, FrameWriter } from '../../src/calls/frames.ts';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { holdDefaultPorts, listening } from '../helpers/servers.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { benchBackends } from '../../src/bench/harness.ts';

@@ -2,6 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { LONG } from '../helpers/long.ts';
 import { Machine } from './machine.ts';
 
 const POLL = { timeout: 50_000, interval: 100 };
@@ -89,7 +90,7 @@ describe('an acknowledged KV write', () => {
   });
 
   // Guarantee agent-2
-  it('and a deletion are on disk when the only agent is killed at once, twice in a row', async () => {
+  it('and a deletion are on disk when the only agent is killed at once, twice in a row', LONG, async () => {
     let a = await startSaving('a');
     for (const key of ['gone', 'kept']) await a.ask('PUT', `/v1/kv/${key}`, 'v');
     await a.end('SIGTERM');
@@ -168,7 +169,7 @@ describe('files that the agent cannot load', () => {
   }
 
   // Guarantee release-5
-  it('of a newer version are named as such, and are never overwritten', async () => {
+  it('of a newer version are named as such, and are never overwritten', LONG, async () => {
     const files = {
       'services.json': '{"format": 2}',
       'reports.json': '{"format": 2}',
@@ -215,20 +216,24 @@ it('a key rotation is complete only when every agent has the new key on disk', a
   expect([a, b].map((file) => JSON.parse(readFileSync(file, 'utf8')))).toEqual([[NEXT], [NEXT]]);
 });
 
-it('an agent that has missed a rotation joins with the new key of its settings, and never with a retired one', async () => {
-  const keysFile = machine.write('b.json', `["${OLD}"]`);
-  const [stale, rotated] = await Promise.all(
-    [OLD, NEXT].map((key, i) => start(`seed${i}`, '--keys-file', machine.write(`seed${i}.json`, `["${key}"]`))),
-  );
-  const restart = async (key: string, seed: string) => {
-    const settings = machine.write('settings.json', `{ "keys": ["${key}"] }`);
-    const agent = await start('b', '--keys-file', keysFile, '--config', settings, '--join', seed);
-    const { length } = JSON.parse(await agent.get('/v1/agent/members'));
-    await agent.end('SIGTERM');
-    return [length, ...JSON.parse(readFileSync(keysFile, 'utf8'))];
-  };
-  expect(await restart(OLD, stale.address)).toEqual([2, OLD]);
-  expect(await restart(NEXT, stale.address), 'settings that are ahead of the rotation').toEqual([2, OLD]);
-  expect(await restart(NEXT, rotated.address)).toEqual([2, NEXT]);
-  expect(await restart(OLD, stale.address), 'settings with the retired key').toEqual([1, NEXT]);
-});
+it(
+  'an agent that has missed a rotation joins with the new key of its settings, and never with a retired one',
+  LONG,
+  async () => {
+    const keysFile = machine.write('b.json', `["${OLD}"]`);
+    const [stale, rotated] = await Promise.all(
+      [OLD, NEXT].map((key, i) => start(`seed${i}`, '--keys-file', machine.write(`seed${i}.json`, `["${key}"]`))),
+    );
+    const restart = async (key: string, seed: string) => {
+      const settings = machine.write('settings.json', `{ "keys": ["${key}"] }`);
+      const agent = await start('b', '--keys-file', keysFile, '--config', settings, '--join', seed);
+      const { length } = JSON.parse(await agent.get('/v1/agent/members'));
+      await agent.end('SIGTERM');
+      return [length, ...JSON.parse(readFileSync(keysFile, 'utf8'))];
+    };
+    expect(await restart(OLD, stale.address)).toEqual([2, OLD]);
+    expect(await restart(NEXT, stale.address), 'settings that are ahead of the rotation').toEqual([2, OLD]);
+    expect(await restart(NEXT, rotated.address)).toEqual([2, NEXT]);
+    expect(await restart(OLD, stale.address), 'settings with the retired key').toEqual([1, NEXT]);
+  },
+);

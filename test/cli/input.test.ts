@@ -1,3 +1,4 @@
+// @module-tag long
 // What commands read from pipes, files and the environment, and what they print of the cluster's texts.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag long
 // The commands of operators against one agent with three members.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag long
 // An agent without seeds restarts, and no member looks for it: they have joined it by a command, and it has left.
 // `make interop ARGS=restarts` is the long form, with consul-template and Prometheus.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';

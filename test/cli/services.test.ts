@@ -1,3 +1,4 @@
+// @module-tag long
 // Services and keys from the command line, with two agents.
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Machine } from './machine.ts';

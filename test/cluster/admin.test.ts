@@ -1,3 +1,4 @@
+// @module-tag long
 // The questions of operators to a cluster, on real sockets. test/layers/reports.test.ts tests all cases in
 // virtual time.
 import { expect, it } from 'vitest';

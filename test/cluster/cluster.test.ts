@@ -6,6 +6,7 @@ import { Cluster, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { freeAddress } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('a cluster with its engine on thread %s', (thread) => {
@@ -60,7 +61,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect((await updated).tags).toEqual({ role: 'web', zone: 'c' });
   });
 
-  it('messages by packet and by stream arrive with the name of the sender', async () => {
+  it('messages by packet and by stream arrive with the name of the sender', LONG, async () => {
     // On a busy machine a large message takes longer than the second that the local profile gives it.
     const tuning = { tcpTimeoutMs: 10_000 };
     const [a, b] = await startNodes(['a', 'b'], { thread, tuning });
@@ -75,7 +76,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect(Buffer.compare(got.data, large)).toBe(0);
   });
 
-  it('a broadcast is delivered once to every other member', async () => {
+  it('a broadcast is delivered once to every other member', LONG, async () => {
     const nodes = await startNodes(['a', 'b', 'c', 'd', 'e'], { thread });
     const counts = new Map<string, number>();
     for (const node of nodes) {
@@ -139,7 +140,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect(a.isStopped).toBe(true);
   });
 
-  it('keys can be changed while the cluster runs, and nodes without the key stay out', async () => {
+  it('keys can be changed while the cluster runs, and nodes without the key stay out', LONG, async () => {
     const keys = ['AAECAwQFBgcICQoLDA0ODw==', 'EBESExQVFhcYGRobHB0eHw=='];
     const first = keys[0] as string;
     const next = keys[1] as string;
@@ -230,7 +231,7 @@ describe('observing', () => {
     }
   });
 
-  it('the buffer of events() is limited, and dropped events are counted', async () => {
+  it('the buffer of events() is limited, and dropped events are counted', LONG, async () => {
     const a = await startNode('a');
     const events = a.events({ capacity: 2 });
     const names = ['b', 'c', 'd', 'e'];

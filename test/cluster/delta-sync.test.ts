@@ -1,11 +1,12 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { Cluster } from '../../src/index.ts';
+import { LONG } from '../helpers/long.ts';
 
 test.each([
   ['plain', []],
   ['encrypted', [new Uint8Array(32).fill(7)]],
-])('members of a real cluster exchange deltas over TCP without a failure (%s)', async (_, keys) => {
+])('members of a real cluster exchange deltas over TCP without a failure (%s)', LONG, async (_, keys) => {
   const options = {
     thread: 'inline',
     label: 'delta',

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 
 import { hostname } from 'node:os';
 import { Cluster } from 'hearsay';

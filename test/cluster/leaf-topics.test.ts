@@ -1,3 +1,4 @@
+// @module-tag long
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';

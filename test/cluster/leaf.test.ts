@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../scripts/programs.mjs';
 import { textOf } from '../../src/util/bytes.ts';
 import { startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { freeAddress } from '../helpers/servers.ts';
 
 async function leaf(near: Cluster | undefined, options: Partial<LeafOptions> = {}): Promise<Leaf> {
@@ -54,7 +55,7 @@ describe('a leaf on sockets', () => {
     await expect(second.broadcast(new Uint8Array(2000))).rejects.toMatchObject({ code: 'ERR_MESSAGE_TOO_LARGE' });
   });
 
-  it('reads and writes maps, finds services, and asks members', async () => {
+  it('reads and writes maps, finds services, and asks members', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     for (const node of [a, b]) {
       node.map('settings');
@@ -105,7 +106,7 @@ describe('a leaf on sockets', () => {
     expect(b.map('settings', { antiEntropyIntervalMs: 5000 }).name).toBe('settings');
   });
 
-  it('offers a service, until it goes, whatever happens to its core members', async () => {
+  it('offers a service, until it goes, whatever happens to its core members', LONG, async () => {
     const [a, b, c] = await startNodes(['a', 'b', 'c']);
     const phone = await leaf(a, { name: 'phone' });
     const offer = await phone.registry().register({ name: 'camera', port: 554, tags: ['hd'], meta: { room: 7 } });
@@ -180,7 +181,7 @@ describe('a leaf on sockets', () => {
     ]);
   });
 
-  it('starts without a core member, and attaches when there is one', async () => {
+  it('starts without a core member, and attaches when there is one', LONG, async () => {
     await expect(leaf(undefined, { requireJoin: true })).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
     const address = await freeAddress();
     const phone = await leaf(undefined, { seeds: [address] });

@@ -4,6 +4,7 @@ import type { ClusterMap } from 'hearsay';
 import { expect, it, vi } from 'vitest';
 import { startNode } from '../helpers/clusters.ts';
 import { repoPath } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 const SCRIPT = repoPath('test/helpers/clocked.mjs');
 const TIMEOUT_MS = 20_000;
@@ -37,7 +38,7 @@ it('a replicated map works as before after its machine has slept for an hour', a
   expect(map.has('slept')).toBe(true);
 });
 
-it('a node whose clock is outvoted warns once, and its writes are accepted', async () => {
+it('a node whose clock is outvoted warns once, and its writes are accepted', LONG, async () => {
   const { address, map } = await startHost();
   const second = await startNode('second', { seeds: [address] });
   await second.map('m').synced();

@@ -11,6 +11,7 @@ import { describe, expect, it } from 'vitest';
 import { startNode, startNodes } from '../helpers/clusters.ts';
 import { repoPath } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const KILLS = sweep(2, 25);
@@ -27,7 +28,7 @@ async function until(map: ClusterMap, condition: () => boolean): Promise<void> {
 }
 
 describe.each(['worker', 'inline'] as const)('a map of a cluster on thread %s', (thread) => {
-  it('runs a listener in the async context of its own write, or in none', async () => {
+  it('runs a listener in the async context of its own write, or in none', LONG, async () => {
     const [a, b] = (await startNodes(['a', 'b'], { thread })).map((node) => node.map('m'));
     const request = new AsyncLocalStorage();
     const contexts = new Map();
@@ -44,7 +45,7 @@ describe.each(['worker', 'inline'] as const)('a map of a cluster on thread %s', 
     });
   });
 
-  it('a replicated map spreads its writes, repairs missing ones, and can be found by name', async () => {
+  it('a replicated map spreads its writes, repairs missing ones, and can be found by name', LONG, async () => {
     const nodes = await startNodes(['a', 'b', 'c'], { thread });
     const maps = nodes.map((node) => node.map('services', { antiEntropyIntervalMs: 500 }));
     const [a, b, c] = maps as [ClusterMap, ClusterMap, ClusterMap];

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { type Cluster, type MemberHandle, MemberReader } from 'hearsay';

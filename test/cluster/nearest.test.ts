@@ -3,8 +3,9 @@
 import { expect, it } from 'vitest';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, parseAddress } from '../../src/index.ts';
 import { TIMEOUT_MS } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
-it('members find out which others are near and which are far', async () => {
+it('members find out which others are near and which are far', LONG, async () => {
   const network = new FaultyNetwork(1);
   const start = (name: string, seeds: readonly string[]): Promise<Cluster> =>
     Cluster.start({

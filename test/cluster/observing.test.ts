@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { recorder } from '../helpers/recorder.ts';
 
 describe('a logger', () => {
@@ -30,7 +31,7 @@ describe('a logger', () => {
     ]);
   });
 
-  it('the logger gets joins, leaves and failures as info, and everything else as debug', async () => {
+  it('the logger gets joins, leaves and failures as info, and everything else as debug', LONG, async () => {
     const { logger, lines, of } = recorder();
     const tuning = { probeIntervalMs: 100, probeTimeoutMs: 40, suspicionMult: 2 };
     const a = await startNode('a', { tuning, logger });

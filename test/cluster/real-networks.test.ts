@@ -2,6 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 import { silentSeed } from '../helpers/servers.ts';
 
@@ -10,7 +11,7 @@ it.runIf(HAS_LOOPBACK_RANGE).each([
   ['bound to it', [], (ip) => ({ bind: `${ip}:0` })],
   ['bound to all', [], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
   ['bound to all, with keys', [Buffer.alloc(16, 1)], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
-])('a member on a second address is recognised as the sender: %s', async (_, keys, placeAt) => {
+])('a member on a second address is recognised as the sender: %s', LONG, async (_, keys, placeAt) => {
   const a = await startNode('a', { keys, ...placeAt('127.0.0.2') });
   // Too long for a packet, and written before anybody can hear of it: only a stream can repair it.
   a.map('m').set('long', 'x'.repeat(50_000));

@@ -6,6 +6,7 @@ import { type CommandDriver, CommandRunner } from '../../src/cluster/runtime/com
 import { HearsayError } from '../../src/util/errors.ts';
 import { BATCH_MESSAGES_MAX } from '../../src/wire/batch.ts';
 import { startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** A queue to an engine that answers only when the test says so. */
 function paced(bytesMax?: number) {
@@ -107,7 +108,7 @@ describe('the messages of a program', () => {
 });
 
 describe.each(['worker', 'inline'] as const)('with the engine on the %s thread', (thread) => {
-  it('leave() first sends the broadcasts that wait', async () => {
+  it('leave() first sends the broadcasts that wait', LONG, async () => {
     const [a] = await startNodes(['a', 'b'], { thread, profile: 'lan' });
     const calls = times(300, (i) => a?.broadcast(`${i}`));
     await a?.leave({ timeoutMs: 60_000 });

@@ -1,3 +1,4 @@
+// @module-tag long
 // The agents here are plain memberlist nodes with a Serf state. Real agents: test/interop/serf-pool.test.ts.
 import { Cluster } from 'hearsay';
 import { expect, test, vi } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag long
 // Shards and links on real sockets. test/shards and test/calls have the cases in virtual time.
 import { randomBytes } from 'node:crypto';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';

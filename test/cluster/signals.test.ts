@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { nextEvent, startNode } from '../helpers/clusters.ts';

@@ -1,3 +1,4 @@
+// @module-tag long
 // Snapshots of replicated maps on full disks, and beside files and links of other programs.
 import { execFile } from 'node:child_process';
 import { readdir, readFile, rm, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises';

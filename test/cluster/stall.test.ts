@@ -6,6 +6,7 @@ import type { Cluster } from 'hearsay';
 import { expect, it, onTestFinished } from 'vitest';
 import { nextEvent, startNode, untilMembers } from '../helpers/clusters.ts';
 import { repoPath } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 const BLOCK_MS = 5000;
 const REPEATS = 8;
@@ -53,7 +54,7 @@ it('a node whose program blocks for 5 s is shown as stalled, then as recovered, 
   expect(watchers[1].member('busy')?.status).toBe('alive');
 });
 
-it('a node of the fast profile whose program blocks for 1 s again and again is never suspected', async () => {
+it('a node of the fast profile whose program blocks for 1 s again and again is never suspected', LONG, async () => {
   const watchers = [
     await startNode('w1', { profile: 'fast' }),
     await startNode('w2', { profile: 'fast' }),

@@ -2,7 +2,8 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const MEMBERS = sweep(6, 100);
 const POLL = { timeout: sweep(100_000, 600_000), interval: 20 * MEMBERS };
@@ -18,7 +19,7 @@ async function startHost() {
   };
 }
 
-test.runIf(process.platform === 'linux')('publishers leak no descriptor in a rolling restart', SWEEP, async () => {
+test.runIf(process.platform === 'linux')('publishers leak no descriptor in a rolling restart', LONG_SWEEP, async () => {
   const hosts = await Promise.all([startHost(), startHost()]);
   const onAll = async (...command) => (await Promise.all(hosts.map((host) => host(...command)))).flat();
   const descriptors = async () => (await onAll('descriptors')).reduce((a, b) => a + b);

@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { range, VERBS } from '../topics/scene.ts';
 
 const next = (cluster, count) =>
@@ -12,7 +13,7 @@ const next = (cluster, count) =>
 describe.each(['worker', 'inline'])('with the engine on the %s thread', (thread) => {
   const start = () => startNodes(['a', 'b'], { thread, profile: 'lan', keys: [new Uint8Array(32)] });
 
-  it('published messages of all sizes arrive whole and in order before leave() ends', async () => {
+  it('published messages of all sizes arrive whole and in order before leave() ends', LONG, async () => {
     const [a, b] = await start();
     const sent = [0, 1, 100, 70_000, 131_000, 5, 300_000, 5_000_000, ...Array(100).fill(40_000), 7].map((length, i) =>
       new Uint8Array(length).fill(i),

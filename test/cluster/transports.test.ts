@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, untilMembers } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 const hasIpv6 = Object.values(networkInterfaces()).some((entries) => entries?.some((entry) => entry.address === '::1'));
 
@@ -11,7 +12,7 @@ const hasIpv6 = Object.values(networkInterfaces()).some((entries) => entries?.so
 const kinds = nativeUdp() ? (['dgram', 'batched'] as const) : (['dgram'] as const);
 
 describe.each(kinds)('packets by %s', (transport) => {
-  it('two nodes find each other, lose each other and exchange messages', async () => {
+  it('two nodes find each other, lose each other and exchange messages', LONG, async () => {
     const options = { transport, keys: ['AAECAwQFBgcICQoLDA0ODw=='], label: 'blue' };
     const a = await startNode('a', options);
     const b = await startNode('b', { ...options, seeds: [a.self.address], requireJoin: true });

@@ -20,10 +20,21 @@ function problemsOf(page: string, tests: string): string[] {
   ];
 }
 
+const sources = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => readText(`test/${file}`));
+
 it('each guarantee has a test, and each id that a test names exists', () => {
-  const files = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' });
-  const tests = files.filter((file) => file.endsWith('.test.ts')).map((file) => readText(`test/${file}`));
-  expect(problemsOf(readText('docs/guarantees.md'), tests.join('\n'))).toEqual([]);
+  expect(problemsOf(readText('docs/guarantees.md'), sources.join('\n'))).toEqual([]);
+});
+
+it('each guarantee has a test that `make test` runs', () => {
+  const short = sources
+    // Vitest would take the tag in this pattern for one of this file, without the brackets.
+    .filter((source) => !/^\/\/ @module-ta[g] long$/m.test(source))
+    .flatMap((source) => source.split(/(?<!\/\/.*\n)^(?=(?: *\/\/.*\n)* *(?:it|test)[.(])/m))
+    .filter((test) => !/\bLONG(_SWEEP)?,/.test(test));
+  expect(problemsOf(readText('docs/guarantees.md'), short.join('\n'))).toEqual([]);
 });
 
 it('the check finds prose, a missing test, a repeated id and an unknown id', () => {

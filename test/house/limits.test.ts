@@ -1,3 +1,4 @@
+// @module-tag long
 // Checks the tables of docs/limits.md and docs/internals/limits.md: each number stands beside the name of a constant
 // and equals its value.
 import { readdirSync, readFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';

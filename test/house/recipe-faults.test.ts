@@ -5,6 +5,7 @@ import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { describe, expect, test, vi } from 'vitest';
 import { readText } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { recipeLoader } from './recipe-loader.ts';
 import { FAULTS, PAUSE_MS, play } from './recipe-play.ts';
@@ -18,7 +19,7 @@ const oldest = (running: Map<string, unknown>) => [...running.values()][0];
 const noticeMs = (fault: string): number => (fault === 'kill -9' ? 200 : 1000);
 
 describe.each(FAULTS)('under %s', SWEEP, (fault) => {
-  test.each(SEEDS)('callers stop picking an instance that does not serve (seed %i)', async (seed) => {
+  test.each(SEEDS)('callers stop picking an instance that does not serve (seed %i)', LONG, async (seed) => {
     const wrong = [];
     let picked = [];
     const running = await play(
@@ -37,7 +38,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(picked.map(({ member }) => member).sort()).toEqual([...running.keys()].sort());
   });
 
-  test.each(SEEDS)('Socket.IO servers get all events in order, or warn (seed %i)', async (seed) => {
+  test.each(SEEDS)('Socket.IO servers get all events in order, or warn (seed %i)', LONG, async (seed) => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'performance'] });
     const servers = new Map();
     const running = await play(
@@ -96,7 +97,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(stale.filter(({ name, ms }) => name !== 'n0' || ms < PAUSE_MS || ms > PAUSE_MS + 1500)).toEqual([]);
   });
 
-  test.each(SEEDS)('the rate limit lets only the keys of a failed process through (seed %i)', async (seed) => {
+  test.each(SEEDS)('the rate limit lets only the keys of a failed process through (seed %i)', LONG, async (seed) => {
     const { rateLimiter } = await load('limit.ts');
     const keys = Array.from({ length: 12 }, (_, i) => `k${i}`);
     const allowed = [];
@@ -140,7 +141,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(longestMs).toBeLessThan(fault === 'kill -9' ? 200 : 1500);
   });
 
-  test.each(SEEDS)('every process ends up with all feature flags (seed %i)', async (seed) => {
+  test.each(SEEDS)('every process ends up with all feature flags (seed %i)', LONG, async (seed) => {
     const { featureFlags } = await load('flags.ts');
     const written = [];
     const missing = [];

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { expect, test } from 'vitest';
 import { readText } from '../helpers/files.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';

@@ -4,6 +4,7 @@ import { grownBroadcastQueueArena } from '../../src/kernels/arenas/broadcast-que
 import type { BroadcastQueue } from '../../src/kernels/contract.ts';
 import { QUEUE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, finishedTokens, makeQueue, word } from './broadcast-queue.driver.ts';
 import { ModelQueue } from './broadcast-queue.model.ts';
@@ -50,7 +51,7 @@ describe('native and TypeScript broadcast queues', () => {
     },
   );
 
-  test.each(ENGINES)('the broadcast queue on %s does the same as a simple model for generated logs', (engine) => {
+  test.each(ENGINES)('the broadcast queue on %s does the same as a simple model for generated logs', LONG, (engine) => {
     const reached = { evicted: 0, invalidated: 0, transmitted: 0, credit: 0, longest: 0 };
     for (let seed = 1; seed <= 40; seed++) {
       const prng = new Prng(seed);

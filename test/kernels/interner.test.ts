@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { createInternerArena, grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { JsInterner } from '../../src/kernels/js/interner.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import { internerContract } from './interner.contract.ts';
 import { ENGINES } from './member-table.fixtures.ts';
 
@@ -41,7 +42,7 @@ describe('interner against a map', () => {
 
 if (ENGINES.length > 1)
   describe('interner: native matches the twin', () => {
-    it('both interners leave the same bytes after every one of 20,000 calls', () => {
+    it('both interners leave the same bytes after every one of 20,000 calls', LONG, () => {
       const prng = new Prng(Number(process.env['HEARSAY_TWIN_SEED'] ?? 5));
       const arenas = [0, 1].map(() => createInternerArena({ capacity: 12, heapBytes: 800, hashSeed: 77 }));
       const pair = ENGINES.map(({ interner }, i) => interner(arenas[i] as ArrayBuffer));

@@ -5,6 +5,7 @@ import { JsInterner } from '../../src/kernels/js/interner.ts';
 import { NativeInterner } from '../../src/kernels/native/interner.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 
 const STEPS = 400;
 /** HEARSAY_TWIN_OPS makes a longer run. */
@@ -39,7 +40,7 @@ function step(random: Prng, interner: Interner, held: readonly number[]): { resu
 const bytesOfArena = (arena: Arena): Buffer => Buffer.from(arena as ArrayBuffer);
 
 describe.runIf(loadNative().addon)('both interners', () => {
-  test(`both interners leave the same bytes after each step of ${RUNS} random runs`, () => {
+  test(`both interners leave the same bytes after each step of ${RUNS} random runs`, LONG, () => {
     for (let seed = 1; seed <= RUNS; seed++) {
       // Small enough to run out of ids and of heap.
       const options = { capacity: 24, heapBytes: 8192, hashSeed: seed * 77, shared: seed % 2 === 0 };

@@ -11,7 +11,8 @@ import { mixBits } from '../../src/util/hash.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
 const OPERATIONS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(10_000, 100_000));
@@ -332,7 +333,7 @@ function runEpisodes(
 if (ENGINES.length > 1) {
   describe('member table: native matches the twin', () => {
     it(`both member tables leave the same bytes after each of ${OPERATIONS} operations`, {
-      ...SWEEP,
+      ...LONG_SWEEP,
       timeout: 3_600_000 + OPERATIONS,
     }, () => {
       const seen = runEpisodes((options) => ENGINES.map((engine) => new Rig(engine, options)), OPERATIONS);

@@ -22,8 +22,9 @@ import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { TAGGED } from '../../src/wire/sender-tag.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const LAYER = 5;
 
@@ -177,7 +178,7 @@ describe('a malicious member', () => {
     expect(await copiesOf(true)).toBeLessThan(1.5 * copies);
   });
 
-  it('is refused and counted when its messages make no sense, and harms nobody', SWEEP, async () => {
+  it('is refused and counted when its messages make no sense, and harms nobody', LONG_SWEEP, async () => {
     const sim = together(20);
     const random = new Prng(7);
     const valid = [

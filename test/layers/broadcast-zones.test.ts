@@ -1,3 +1,4 @@
+// @module-tag long
 // Broadcasts in a cluster of three zones, in virtual time.
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';

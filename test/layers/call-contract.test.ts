@@ -5,7 +5,8 @@ import { encodeMixed, parseMixed } from '../../src/cluster/leaf/request.ts';
 import { FRAME, textField } from '../../src/layers/leaves/message.ts';
 import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 /** Three members and two leaves. `arrivals` counts what each program has received. */
 async function world() {
@@ -108,13 +109,13 @@ describe.each(ROUTES)('%s', (_, to, call, count) => {
     ]);
   }
 
-  it(`confirms ${count} calls in a row, and each arrives once`, SWEEP, () => expectEachOnce(count, 1));
+  it(`confirms ${count} calls in a row, and each arrives once`, LONG_SWEEP, () => expectEachOnce(count, 1));
   it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
 
   // Guarantee call-3
   it.each(Object.keys(FAULTS))(
     'delivers nothing twice and reports no wrong outcome when a node %s',
-    SWEEP,
+    LONG_SWEEP,
     async (fault) => {
       for (const name of sweep([...new Set(['n0', ...to])], ['n0', 'n1', 'n2', 'phone'])) {
         for (const ms of [4500, 12_000]) {

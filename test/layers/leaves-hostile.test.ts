@@ -1,3 +1,4 @@
+// @module-tag long
 // What unknown senders can do to core members and leaves with the messages of the layer `leaves`.
 
 import { describe, expect, it } from 'vitest';

@@ -5,6 +5,7 @@ import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { acquainted, broadcast } from '../helpers/simulations.ts';
 
 const LAYER = 7;
@@ -82,7 +83,7 @@ describe('a leaf', () => {
     expect(leaf.messages).toHaveLength(300);
   });
 
-  it('gets all of two thousand broadcasts that came while both of its core members were dead', () => {
+  it('gets all of two thousand broadcasts that came while both of its core members were dead', LONG, () => {
     const { sim, leaf, survivor } = bereaved(3, 2);
     for (let i = 0; i < 2000; i++) {
       broadcast(sim, survivor, `message ${i}`);

@@ -1,3 +1,4 @@
+// @module-tag long
 // Leaves in virtual time: they attach to core members, get every broadcast, and are found by name.
 import { describe, expect, it } from 'vitest';
 import { DELIVERY, FRAME, textField } from '../../src/layers/leaves/message.ts';

@@ -1,3 +1,4 @@
+// @module-tag long
 // Members that know only a few others: HyParView and Plumtree, in virtual time.
 import { describe, expect, it } from 'vitest';
 import {

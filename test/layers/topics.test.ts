@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Members n0, n1, ... and old0, old1, ... without topics. `heard` lists what each program receives. */
 async function together(count: number, oldCount = 0, options: SimulationOptions = {}) {
@@ -102,29 +103,35 @@ describe('topics', () => {
     [2500, 50, 10],
     [2500, 10, 2000],
     [20_000, 10, 10],
-  ])('ordered broadcasts flow at once after a cut of %d ms (every %d ms, %d bytes)', async (cutMs, everyMs, bytes) => {
-    const { sim, first } = await together(3, 0, { profile: 'fast' });
-    const delays = new Map<number, number>();
-    sim.cluster('n2').subscribe('c', ({ data }) => delays.set(Number(textOf(data)), sim.nowMs - Number(textOf(data))));
-    const emitFor = async (ms: number): Promise<number[]> => {
-      const sent: number[] = [];
-      while (sent.length * everyMs < ms) {
-        sent.push(sim.nowMs);
-        void first.broadcast(`${sim.nowMs}`.padEnd(bytes), { topic: 'c', order: 'sender', ack: false });
-        await sim.runAsync(everyMs);
-      }
-      return sent;
-    };
-    await emitFor(500);
-    const heal = sim.partition(['n2']);
-    await emitFor(cutMs);
-    heal();
-    while (!sim.isConverged()) await emitFor(everyMs);
-    const sent = await emitFor(1000);
-    await sim.runAsync(6000);
-    expect(Math.max(...sent.map((ms) => delays.get(ms) as number))).toBeLessThan(500);
-    expect([...delays.keys()]).toEqual([...delays.keys()].sort((a, b) => a - b));
-  });
+  ])(
+    'ordered broadcasts flow at once after a cut of %d ms (every %d ms, %d bytes)',
+    LONG,
+    async (cutMs, everyMs, bytes) => {
+      const { sim, first } = await together(3, 0, { profile: 'fast' });
+      const delays = new Map<number, number>();
+      sim
+        .cluster('n2')
+        .subscribe('c', ({ data }) => delays.set(Number(textOf(data)), sim.nowMs - Number(textOf(data))));
+      const emitFor = async (ms: number): Promise<number[]> => {
+        const sent: number[] = [];
+        while (sent.length * everyMs < ms) {
+          sent.push(sim.nowMs);
+          void first.broadcast(`${sim.nowMs}`.padEnd(bytes), { topic: 'c', order: 'sender', ack: false });
+          await sim.runAsync(everyMs);
+        }
+        return sent;
+      };
+      await emitFor(500);
+      const heal = sim.partition(['n2']);
+      await emitFor(cutMs);
+      heal();
+      while (!sim.isConverged()) await emitFor(everyMs);
+      const sent = await emitFor(1000);
+      await sim.runAsync(6000);
+      expect(Math.max(...sent.map((ms) => delays.get(ms) as number))).toBeLessThan(500);
+      expect([...delays.keys()]).toEqual([...delays.keys()].sort((a, b) => a - b));
+    },
+  );
 
   it('rejects a receiver without topics, an unknown receiver, an invalid topic and oversized data', async () => {
     const { first } = await together(2, 1);

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 // The load test on real sockets, with few nodes.
 import { totalmem } from 'node:os';
 import { describe, expect, it } from 'vitest';

@@ -4,11 +4,12 @@ import { expect, test } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { repoPath } from '../helpers/files.ts';
 import { testFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 
 const compiler = process.env['CXX'] ?? 'g++';
 const canRun = nativeUdp() !== undefined && spawnSync(compiler, ['--version']).status === 0;
 
-test.runIf(canRun)('ICMP messages of every kind do not disturb a node', () => {
+test.runIf(canRun)('ICMP messages of every kind do not disturb a node', LONG, () => {
   const folder = testFolder();
   const library = join(folder, 'failing_recvmmsg.so');
   const source = repoPath('native/test/failing_recvmmsg.cpp');

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { hasNativeClass, loadNative } from '../../src/kernels/native.ts';

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import { jobPool } from '../../src/pool/pool.ts';
 import { nextEvent, startNode } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const NODES = 4000;
@@ -31,6 +32,7 @@ const options = { thread: 'inline', tuning: { probeIntervalMs: 0, tcpTimeoutMs: 
 
 it.each(['js', 'auto'] as const)(
   'a large state is compressed and opened by the pool on its way between two nodes (%s)',
+  LONG,
   async (backend) => {
     const before = { ...jobPool.stats };
     const a = await startNode('a', { ...options, backend }, Cluster);

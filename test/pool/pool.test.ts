@@ -7,6 +7,7 @@ import { readCompress } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { type OpenJob, type PackJob, pack } from '../../src/wire/stream-job.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
+import { LONG } from '../helpers/long.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const BACKENDS: BackendName[] = loadNative().addon ? ['native', 'js'] : ['js'];
@@ -122,6 +123,7 @@ describe('the job pool', () => {
 
 it.each(BACKENDS)(
   'an answer of ordinary size does not wait for a thread to start, if C++ opens it (%s)',
+  LONG,
   async (backend) => {
     const threadsOpened = async (nodes, acceptor) => {
       let count = 0;

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';

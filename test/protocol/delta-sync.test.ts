@@ -19,6 +19,7 @@ import {
   SYNC_PART,
   type SyncMessage,
 } from '../../src/wire/sync-message.ts';
+import { LONG } from '../helpers/long.ts';
 import { Group, single, type TestNode } from '../helpers/pair.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
@@ -332,7 +333,7 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
     return steps;
   }
 
-  test('rows that change known members are merged a few hundred a turn', () => {
+  test('rows that change known members are merged a few hundred a turn', LONG, () => {
     const group = new Group({ backend });
     const { engine } = group.add('c', QUIET);
     turnsOf(group, engine, allRows(3000), () => 0);

@@ -10,6 +10,7 @@ import { bytesOf, fromHex } from '../../src/util/bytes.ts';
 import { ringDistance, ringPosition } from '../../src/util/ring.ts';
 import { RoundTrips } from '../../src/util/round-trips.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { formed, type Group, type TestNode } from '../helpers/pair.ts';
 import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
@@ -189,7 +190,7 @@ describe('the fast profile', () => {
     expect(checker.members.size).toBe(0);
   });
 
-  it.each([0, 0.01])('nobody is declared dead in ten minutes with packet loss %d', SWEEP, (loss) => {
+  it.each([0, 0.01])('nobody is declared dead in ten minutes with packet loss %d', LONG_SWEEP, (loss) => {
     const sim = cluster(sweep(20, 60), { network: { loss } });
     sim.check(FalsePositiveChecker.of(sim, 0));
     sim.run(600_000);
@@ -218,29 +219,33 @@ describe('the fast profile', () => {
     expect((sim.packetsSent - sent) / 40 / 10).toBeLessThan(15);
   });
 
-  it('a process that stops for a second each minute is declared dead at most once, and its real death is still found', () => {
-    for (const count of [3, 20]) {
-      const sim = cluster(count);
-      const deaths: string[] = [];
-      sim.check({
-        name: 'deaths of living members',
-        event: (node, event) => {
-          if (event.type === 'dead' && node.name === 'n0') deaths.push(event.member.name);
-        },
-      });
-      for (let minute = 0; minute < 6; minute++) {
-        sim.pause('n1', 1000);
-        sim.run(30_000);
-        sim.pause('n2', 1000);
-        sim.run(30_000);
+  it(
+    'a process that stops for a second each minute is declared dead at most once, and its real death is still found',
+    LONG,
+    () => {
+      for (const count of [3, 20]) {
+        const sim = cluster(count);
+        const deaths: string[] = [];
+        sim.check({
+          name: 'deaths of living members',
+          event: (node, event) => {
+            if (event.type === 'dead' && node.name === 'n0') deaths.push(event.member.name);
+          },
+        });
+        for (let minute = 0; minute < 6; minute++) {
+          sim.pause('n1', 1000);
+          sim.run(30_000);
+          sim.pause('n2', 1000);
+          sim.run(30_000);
+        }
+        expect(deaths.length, `${count} members: ${deaths}`).toBeLessThanOrEqual(2);
+        expect(new Set(deaths).size).toBe(deaths.length);
+        expect(sim.isConverged()).toBe(true);
+        sim.crash('n1');
+        expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(3500);
       }
-      expect(deaths.length, `${count} members: ${deaths}`).toBeLessThanOrEqual(2);
-      expect(new Set(deaths).size).toBe(deaths.length);
-      expect(sim.isConverged()).toBe(true);
-      sim.crash('n1');
-      expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(3500);
-    }
-  });
+    },
+  );
 
   // Guarantee member-8
   it('a member that loses its packets never gets healthy members declared dead', SWEEP, () => {
@@ -338,7 +343,7 @@ describe('the fast profile', () => {
     sim.until(() => sim.node('n0').engine.aliveCount === 1, 6000);
   });
 
-  it('a member that misses only the answers it waits for blames itself', SWEEP, () => {
+  it('a member that misses only the answers it waits for blames itself', LONG_SWEEP, () => {
     let accused = 0;
     let doubted = 0;
     const runs = sweep(2, 6);

@@ -8,6 +8,7 @@ import { STATUS } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { collidingStrings } from '../helpers/collisions.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes } from '../helpers/messages.ts';
 import { formed, Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
 
@@ -92,7 +93,7 @@ describe('packets', () => {
     expect(a.kernels.table.capacity).toBeLessThanOrEqual(500);
   });
 
-  it('a flood of new names makes the update queue grow in few steps, because each step copies it', () => {
+  it('a flood of new names makes the update queue grow in few steps, because each step copies it', LONG, () => {
     const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
     const steps = vi.spyOn(a.kernels.queue, 'setArena');
     for (let i = 0; i < 10_000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { describe, expect, it } from 'vitest';
 import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { STATUS } from '../../src/wire/constants.ts';

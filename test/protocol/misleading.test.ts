@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 // Networks and processes that mislead a failure detector.
 import { expect, it } from 'vitest';
 import { partition, Simulation } from '../../src/sim/index.ts';

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/base/config.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { EXT, STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes } from '../helpers/messages.ts';
 import { formed, type Group, type GroupOptions, type TestNode } from '../helpers/pair.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
@@ -58,6 +59,7 @@ describe.each([
 
   it.each([400, 700, 2000, 5000, 9000, 40_000])(
     'a member that comes back at another address %i ms after its crash is known in time',
+    LONG,
     (pauseMs) => {
       const group = cluster(12, preset);
       group.crash('n1');

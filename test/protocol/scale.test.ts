@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';

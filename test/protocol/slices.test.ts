@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 // Urgent updates in two hops, heartbeats, and suspicions with indirect probers (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';

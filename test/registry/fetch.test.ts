@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { freePort } from '../../scripts/programs.mjs';
+import { LONG } from '../helpers/long.ts';
 import { listening } from '../helpers/servers.ts';
 import { joined } from '../helpers/simulations.ts';
 
@@ -85,7 +86,7 @@ describe('registry.fetch', () => {
     ]);
   });
 
-  it('sends each of 100 concurrent POSTs once, although two of three instances refuse connections', async () => {
+  it('sends each of 100 concurrent POSTs once, although two of three instances refuse connections', LONG, async () => {
     const { fetch, seen } = await service('refuses', 'refuses', answers);
     const post = (i: number) =>
       i % 2 ? fetch(WEB, { method: 'POST', body: `${i}` }) : fetch(new Request(WEB, { method: 'POST', body: `${i}` }));
@@ -320,28 +321,32 @@ describe('registry.fetch', () => {
     expect(await (await fetch(WEB)).text()).toBe('ok');
   });
 
-  it.each(['answers 503', 'hangs', 'stalls in the body'])('ejects an instance that %s five times', async (fault) => {
-    let controller = new AbortController();
-    const timeOut = () => controller.abort(new DOMException('late', 'TimeoutError'));
-    const sick: Handler = (_, response) => {
-      if (fault === 'hangs') timeOut();
-      else if (fault === 'answers 503') response.writeHead(503).end();
-      else response.writeHead(206).write('a part');
-    };
-    const { fetch, seen, sim } = await service(sick, answers, answers);
-    const sickCalls = async (): Promise<number> => {
-      for (let i = 0; i < 60; i++) {
-        controller = new AbortController();
-        const read = (response: Response) => Promise.all([response.text(), response.status === 206 && timeOut()]);
-        await Promise.allSettled([fetch(WEB, { signal: controller.signal }).then(read)]);
-        await new Promise(setImmediate);
-      }
-      return seen.splice(0).filter((line) => line.startsWith('n0')).length;
-    };
-    expect(await sickCalls()).toBe(5);
-    sim.run(10_000);
-    expect(await sickCalls()).toBe(1);
-  });
+  it.each(['answers 503', 'hangs', 'stalls in the body'])(
+    'ejects an instance that %s five times',
+    LONG,
+    async (fault) => {
+      let controller = new AbortController();
+      const timeOut = () => controller.abort(new DOMException('late', 'TimeoutError'));
+      const sick: Handler = (_, response) => {
+        if (fault === 'hangs') timeOut();
+        else if (fault === 'answers 503') response.writeHead(503).end();
+        else response.writeHead(206).write('a part');
+      };
+      const { fetch, seen, sim } = await service(sick, answers, answers);
+      const sickCalls = async (): Promise<number> => {
+        for (let i = 0; i < 60; i++) {
+          controller = new AbortController();
+          const read = (response: Response) => Promise.all([response.text(), response.status === 206 && timeOut()]);
+          await Promise.allSettled([fetch(WEB, { signal: controller.signal }).then(read)]);
+          await new Promise(setImmediate);
+        }
+        return seen.splice(0).filter((line) => line.startsWith('n0')).length;
+      };
+      expect(await sickCalls()).toBe(5);
+      sim.run(10_000);
+      expect(await sickCalls()).toBe(1);
+    },
+  );
 
   it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', async () => {
     let calls = 0;

@@ -4,6 +4,7 @@ import { INSTANCES_MAX } from '../../src/registry/record.ts';
 import type { Registry, RegistryOptions } from '../../src/registry/registry.ts';
 import type { Instance, InstanceChange } from '../../src/registry/types.ts';
 import { Simulation } from '../../src/sim/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 
 /** A cluster of `count` nodes that all know each other, and their registries. */
@@ -189,7 +190,7 @@ describe('a registry', () => {
     expect(ids(b)).toEqual(['n0/web:1']);
   });
 
-  it('a member that lists more services than it may have does not fill the registry', async () => {
+  it('a member that lists more services than it may have does not fill the registry', LONG, async () => {
     const sim = joined(3, { seed: 1, profile: 'fast' });
     const flood = sim.cluster('n0').map('hearsay.services', { limits: { ownRecords: 1_000_000 } });
     const heard = sim.cluster('n1').registry();
@@ -232,19 +233,23 @@ describe('a node that loses most members at once', () => {
   }
 
   // Guarantee registry-5
-  it.each([7, 11])('a node that is cut off keeps all of %d instances for a minute, then forgets them', async (webs) => {
-    const { sim, caller } = await startServices(webs);
-    const heal = sim.partition(['n11']);
-    const counts = new Set<number>();
-    caller.follow(() => queueMicrotask(() => counts.add(ids(caller).length)));
-    await sim.runAsync(59_000);
-    expect([...counts]).toEqual([webs]);
-    expect(caller.instances('web').filter(({ isStale, status }) => isStale && status === 'warning')).not.toEqual([]);
-    await sim.untilAsync(() => ids(caller).length === 0, 120_000);
-    heal();
-    await sim.untilAsync(() => ids(caller).length === webs && ids(caller, 'db').length === 12 - webs, 60_000);
-    expect(caller.instances('web').some(({ isStale }) => isStale)).toBe(false);
-  });
+  it.each([7, 11])(
+    'a node that is cut off keeps all of %d instances for a minute, then forgets them',
+    LONG,
+    async (webs) => {
+      const { sim, caller } = await startServices(webs);
+      const heal = sim.partition(['n11']);
+      const counts = new Set<number>();
+      caller.follow(() => queueMicrotask(() => counts.add(ids(caller).length)));
+      await sim.runAsync(59_000);
+      expect([...counts]).toEqual([webs]);
+      expect(caller.instances('web').filter(({ isStale, status }) => isStale && status === 'warning')).not.toEqual([]);
+      await sim.untilAsync(() => ids(caller).length === 0, 120_000);
+      heal();
+      await sim.untilAsync(() => ids(caller).length === webs && ids(caller, 'db').length === 12 - webs, 60_000);
+      expect(caller.instances('web').some(({ isStale }) => isStale)).toBe(false);
+    },
+  );
 
   // Guarantee registry-5
   it('a node in a small minority keeps the instances of the majority', async () => {
@@ -268,20 +273,24 @@ describe('a node that loses most members at once', () => {
   });
 
   // Guarantee registry-1
-  it.each([true, false])('a sharp scale-down leaves only running instances (crashes: %s)', async (closeSockets) => {
-    const { sim, registries } = startRegistries(17);
-    const names = ['cart', 'user', 'shop'];
-    for (let i = 2; i < 17; i++) await registries[i].register({ name: names[i % 3], port: 1 });
-    const [caller] = registries;
-    for (const name of names) await caller.ready(name, { atLeast: 5 });
-    await sim.runAsync(4000);
-    for (let i = 5; i < 17; i++) {
-      sim.crash(`n${i}`, { closeSockets });
-      await sim.runAsync(700);
-    }
-    await sim.runAsync(2000);
-    expect(names.flatMap((name) => caller.instances(name).map(({ member }) => member))).toEqual(['n3', 'n4', 'n2']);
-  });
+  it.each([true, false])(
+    'a sharp scale-down leaves only running instances (crashes: %s)',
+    LONG,
+    async (closeSockets) => {
+      const { sim, registries } = startRegistries(17);
+      const names = ['cart', 'user', 'shop'];
+      for (let i = 2; i < 17; i++) await registries[i].register({ name: names[i % 3], port: 1 });
+      const [caller] = registries;
+      for (const name of names) await caller.ready(name, { atLeast: 5 });
+      await sim.runAsync(4000);
+      for (let i = 5; i < 17; i++) {
+        sim.crash(`n${i}`, { closeSockets });
+        await sim.runAsync(700);
+      }
+      await sim.runAsync(2000);
+      expect(names.flatMap((name) => caller.instances(name).map(({ member }) => member))).toEqual(['n3', 'n4', 'n2']);
+    },
+  );
 
   it('a stale instance gets no call while another one is live', async () => {
     const { sim, caller } = await startServices(6);

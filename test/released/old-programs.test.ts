@@ -2,6 +2,7 @@
 import { BoundsChecker, Simulation } from 'hearsay/sim';
 import { expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 function pair(): Simulation {
   const sim = new Simulation({ seed: 1 });
@@ -60,7 +61,7 @@ it('the functions of keys may be taken off their object', async () => {
 it.each([
   [65_501, false],
   [20 * 1024 * 1024, true],
-])('send() without keys carries %d bytes to another member', async (length, reliable) => {
+])('send() without keys carries %d bytes to another member', LONG, async (length, reliable) => {
   const [a, b] = await startNodes(['a', 'b'], { profile: 'lan' });
   if (!a || !b) throw new Error('no cluster');
   const arrived = nextEvent(b, 'message');

@@ -1,6 +1,7 @@
 // SEEDS=500 runs a long sweep.
 import { expect, test } from 'vitest';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -10,6 +11,7 @@ collectWarnings();
 // Guarantee shard-4
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
   'a partition of any length, also during a join, never gives a shard two owners when there is a quorum (seed %i)',
+  LONG,
   async (seed) => {
     const prng = new Prng(seed);
     const world = await World.start(4, {

@@ -1,6 +1,7 @@
 // The behaviour that the suites of Pekko, Riak and ringpop ask of sharding, restated for hearsay. The comment
 // above a test names its counterpart.
 import { describe, expect, test } from 'vitest';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
@@ -82,7 +83,7 @@ describe('joins and leaves', () => {
     expect(warnings).toEqual([expect.stringMatching(/HEARSAY_SHARD_LOST .*no other host is left/)]);
   });
 
-  test('five hosts join at once and five drain at once, while hosts also call', async () => {
+  test('five hosts join at once and five drain at once, while hosts also call', LONG, async () => {
     const world = await World.start(5, { quorum: 3, network: { loss: 0.02 } });
     world.load();
     for (const name of hosts(5)) world.join(`new-${name}`);
@@ -93,7 +94,7 @@ describe('joins and leaves', () => {
     expect(world.failures).toEqual([]);
   });
 
-  test('a rolling restart loses no state when links break', SWEEP, async () => {
+  test('a rolling restart loses no state when links break', LONG_SWEEP, async () => {
     const world = await World.start(5, { quorum: 3, seed: 5 });
     world.sim.network.options = { ...world.sim.network.options, brokenStreams: 0.3 };
     world.load('c', sweep(2, 4));
@@ -249,21 +250,25 @@ describe('quorum and partitions', () => {
 
   // SplitBrainResolverIntegrationSpec
   // Guarantee shard-4
-  test.each(sweep([2], [1, 2]))('with quorum 5, only the larger side of 5:4 serves (seed %i)', SWEEP, async (seed) => {
-    const world = await World.start(9, { seed, quorum: 5 });
-    const minority = hosts(4);
-    const own = world.shardsOf(...minority);
-    world.load('c', sweep(1, 4));
-    await world.sim.runAsync(3000);
-    const heal = world.sim.partition(minority);
-    await world.sim.runAsync(10_000);
-    expect(world.owners().filter((owner) => owner === '' || minority.includes(owner))).toEqual([]);
-    await expect(world.ask('a', 'h0', 500)).rejects.toMatchObject({ code: 'ERR_SHARD_UNAVAILABLE' });
-    expect(warnings).toContainEqual(expect.stringContaining('HEARSAY_NO_QUORUM'));
-    heal();
-    await world.sim.untilAsync(() => world.sim.isConverged(), 60_000);
-    await finish(world, own);
-  });
+  test.each(sweep([2], [1, 2]))(
+    'with quorum 5, only the larger side of 5:4 serves (seed %i)',
+    LONG_SWEEP,
+    async (seed) => {
+      const world = await World.start(9, { seed, quorum: 5 });
+      const minority = hosts(4);
+      const own = world.shardsOf(...minority);
+      world.load('c', sweep(1, 4));
+      await world.sim.runAsync(3000);
+      const heal = world.sim.partition(minority);
+      await world.sim.runAsync(10_000);
+      expect(world.owners().filter((owner) => owner === '' || minority.includes(owner))).toEqual([]);
+      await expect(world.ask('a', 'h0', 500)).rejects.toMatchObject({ code: 'ERR_SHARD_UNAVAILABLE' });
+      expect(warnings).toContainEqual(expect.stringContaining('HEARSAY_NO_QUORUM'));
+      heal();
+      await world.sim.untilAsync(() => world.sim.isConverged(), 60_000);
+      await finish(world, own);
+    },
+  );
 
   test('with quorum 5, no side of 4:4 serves, and no state is lost', SWEEP, async () => {
     const world = await World.start(8, { quorum: 5 });

@@ -4,6 +4,7 @@ import { checkHistory } from '../../src/sim/chaos/check-history.ts';
 import { DELETED } from '../../src/sim/chaos/history.ts';
 import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
 import { randomChaosScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const [A, B] = ['a#1', 'b#1'];
@@ -94,7 +95,7 @@ describe('chaos trials', () => {
     expect((await runChaosTrial(seed)).problem).toBeUndefined(),
   );
 
-  it('a trial passes, and its seed repeats it', SWEEP, async () => {
+  it('a trial passes, and its seed repeats it', LONG_SWEEP, async () => {
     const seed = sweep(3112, 3);
     const report = await runChaosTrial(seed);
     expect(report.problem).toBeUndefined();

@@ -7,6 +7,7 @@ import type { Member } from '../../src/cluster/members/member.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 
 const backends = hasNativeClass('MemberTable') ? (['js', 'native'] as const) : (['js'] as const);
@@ -256,7 +257,7 @@ describe('one seed', () => {
     return lines;
   };
 
-  it('one seed gives the same history on both backends, whatever the programs wait for', async () => {
+  it('one seed gives the same history on both backends, whatever the programs wait for', LONG, async () => {
     const first = await history(11, 'js');
     expect(first.filter((line) => line.includes('agrees')).length).toBeGreaterThan(20);
     for (const backend of backends) expect(await history(11, backend)).toEqual(first);

@@ -1,6 +1,7 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { runCutTrial } from '../../src/sim/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasServices: false, hasDeath: false } as const;
@@ -17,17 +18,25 @@ it.each([
   expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
 });
 
-it.each([55, 101])('a lone member that took the others for spoofed finds them all again (seed %i)', async (seed) => {
-  expect((await runCutTrial(seed)).problem).toBeUndefined();
-});
+it.each([55, 101])(
+  'a lone member that took the others for spoofed finds them all again (seed %i)',
+  LONG,
+  async (seed) => {
+    expect((await runCutTrial(seed)).problem).toBeUndefined();
+  },
+);
 
 it('a member that has declared a single other one dead while it was cut off finds it again', async () => {
   expect((await runCutTrial(181)).problem).toBeUndefined();
 });
 
-it('an unconfirmed dead declaration does not replace the confirmed one that an accuser is about to send', async () => {
-  expect((await runCutTrial(844)).problem).toBeUndefined();
-});
+it(
+  'an unconfirmed dead declaration does not replace the confirmed one that an accuser is about to send',
+  LONG,
+  async () => {
+    expect((await runCutTrial(844)).problem).toBeUndefined();
+  },
+);
 
 it('the health score from a cut does not delay the detection of a death just after it', async () => {
   expect((await runCutTrial(927)).problem).toBeUndefined();
@@ -42,7 +51,7 @@ it.each([10, 28])('a member that is back from a cut declares none of its suspect
   expect(events.slice(back).filter(([, , type]) => type === 'dead')).toEqual([]);
 });
 
-it('a member that misses some returns after a long cut asks those who failed with the returned', async () => {
+it('a member that misses some returns after a long cut asks those who failed with the returned', LONG, async () => {
   const cut = { ...PLAIN, profile: 'lan', members: 30, share: 1 / 3, cutMs: 150_000, zones: 3 } as const;
   expect((await runCutTrial(1, { cut })).problem).toBeUndefined();
 });

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { deadBytes } from '../helpers/messages.ts';
 
 const DEAF_MS = 500;
@@ -28,7 +29,7 @@ test.each([
   },
 );
 
-test('a member that hears nothing is not declared dead when one of its heartbeats is missing, too', () => {
+test('a member that hears nothing is not declared dead when one of its heartbeats is missing, too', LONG, () => {
   for (let seed = 1; seed <= 40; seed++) {
     const sim = new Simulation({ seed, profile: 'fast' });
     const [deaf] = sim.addNodes(5) as [SimNode];

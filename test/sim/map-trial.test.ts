@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { runMapTrial } from '../../src/sim/index.ts';
 import { MapStore } from '../../src/state/store/map-store.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /**
@@ -40,7 +41,7 @@ describe('a replicated map', () => {
     },
   );
 
-  it('the trial finds a replicated map that breaks its promises', () => {
+  it('the trial finds a replicated map that breaks its promises', LONG, () => {
     // A store that forgets what it has seen brings deleted values back.
     const { discard } = MapStore.prototype;
     MapStore.prototype.discard = () => undefined;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
@@ -71,21 +72,25 @@ describe('a member is a name and one life of its process', () => {
     expect(stories.flat()).toEqual([]);
   });
 
-  it.each(['fast', 'lan'])('two members that move at the same moment find each other at once: %s', SWEEP, (profile) => {
-    for (let seed = 1; seed <= sweep(4, 8); seed++) {
-      const sim = new Simulation({ seed, profile, history: 0 });
-      sim.addNodes(19, 'n', { seeds: ['n0'] });
-      sim.run(10_000);
-      const moved = [sim.restart('n1', { elsewhere: true })];
-      sim.run((seed % 4) * 300);
-      moved.push(sim.restart('n2', { elsewhere: true }));
-      sim.run(8000);
-      for (const node of sim.up)
-        expect(moved.map(({ name }) => node.member(name))).toMatchObject(
-          moved.map(({ address: { ip } }) => ({ address: { ip }, status: 0 })),
-        );
-    }
-  });
+  it.each(['fast', 'lan'])(
+    'two members that move at the same moment find each other at once: %s',
+    LONG_SWEEP,
+    (profile) => {
+      for (let seed = 1; seed <= sweep(4, 8); seed++) {
+        const sim = new Simulation({ seed, profile, history: 0 });
+        sim.addNodes(19, 'n', { seeds: ['n0'] });
+        sim.run(10_000);
+        const moved = [sim.restart('n1', { elsewhere: true })];
+        sim.run((seed % 4) * 300);
+        moved.push(sim.restart('n2', { elsewhere: true }));
+        sim.run(8000);
+        for (const node of sim.up)
+          expect(moved.map(({ name }) => node.member(name))).toMatchObject(
+            moved.map(({ address: { ip } }) => ({ address: { ip }, status: 0 })),
+          );
+      }
+    },
+  );
 
   it('the instance of a crashed process is not offered when its name joins again', async () => {
     const sim = await formed(['seed', 'a', 'web']);
@@ -124,19 +129,23 @@ describe('finding the way back', () => {
     expect(sim.until(() => sim.isConverged(), 2 * REJOIN_MS)).toBeLessThan(5000);
   });
 
-  it('a partition heals within two rejoin intervals, without a seed and with many failed names', SWEEP, async () => {
-    const sim = await formed(['seed', 'a', 'b', 'c', 'd']);
-    for (let i = 0; i < sweep(100, 300); i++) {
-      sim.addNode(`gone-${i}`, { seeds: ['seed'] });
-      sim.run(300);
-      sim.crash(`gone-${i}`);
-    }
-    await sim.cluster('seed').leave();
-    const heal = sim.partition(['a', 'b']);
-    sim.run(180_000);
-    heal();
-    expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
-  });
+  it(
+    'a partition heals within two rejoin intervals, without a seed and with many failed names',
+    LONG_SWEEP,
+    async () => {
+      const sim = await formed(['seed', 'a', 'b', 'c', 'd']);
+      for (let i = 0; i < sweep(100, 300); i++) {
+        sim.addNode(`gone-${i}`, { seeds: ['seed'] });
+        sim.run(300);
+        sim.crash(`gone-${i}`);
+      }
+      await sim.cluster('seed').leave();
+      const heal = sim.partition(['a', 'b']);
+      sim.run(180_000);
+      heal();
+      expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
+    },
+  );
 
   it('a partition that outlasts the memory of failed members heals through the seed', SWEEP, async () => {
     const cutOff = sweep(['b'], ['b', 'c']);

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { runOverloadTrial } from '../../src/sim/trial/overload-trial.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 function sharing(members: number, seed = 1) {
@@ -37,7 +38,7 @@ it.each([98, 479])('the pauses that killed members had announced are awaited onc
   expect(runOverloadTrial(seed).problem).toBeUndefined();
 });
 
-it('a mass failure does not keep a CPU busy that has little to spare', SWEEP, () => {
+it('a mass failure does not keep a CPU busy that has little to spare', LONG_SWEEP, () => {
   const members = sweep(150, 300);
   const { sim, cpu, load } = sharing(members);
   cpu.cores = 1.8 * load();

@@ -17,6 +17,7 @@ import {
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { HASH_START, hash32 } from '../../src/util/hash.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { acquainted, joined } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
@@ -62,7 +63,7 @@ function eventful(backend: (typeof backends)[number], seed: number): string[] {
 describe('the simulator', () => {
   it.each(sweep(backends.slice(-1), backends))(
     'on %s one seed gives the same run twice, and another seed gives another run',
-    SWEEP,
+    LONG_SWEEP,
     (backend) => {
       const first = eventful(backend, 11);
       expect(first.length).toBeGreaterThan(200);
@@ -73,7 +74,7 @@ describe('the simulator', () => {
 
   it.runIf(backends.length > 1)(
     'the packets are the same on native kernels, TypeScript kernels and a mix of both',
-    SWEEP,
+    LONG_SWEEP,
     () => {
       const traces = backends.map((backend) => eventful(backend, 5));
       for (const trace of traces) expect(trace).toEqual(traces[0]);

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { expect, it } from 'vitest';
 import { Model } from '../../src/sim/soak/model.ts';
 import { runSoakTrial } from '../../src/sim/trial/soak-trial.ts';

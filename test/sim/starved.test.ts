@@ -1,12 +1,13 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { runStarvedTrial } from '../../src/sim/trial/starved-trial.ts';
+import { LONG } from '../helpers/long.ts';
 
-it('a third of the members recover on a host with six times their idle CPU', async () => {
+it('a third of the members recover on a host with six times their idle CPU', LONG, async () => {
   const setting = { members: 24, starved: 8, zones: 1, joiners: 1 };
   expect((await runStarvedTrial(1, { setting })).problem).toBeUndefined();
 });
 
-it('a slow member is not kept busy with notices of its return', async () => {
+it('a slow member is not kept busy with notices of its return', LONG, async () => {
   expect((await runStarvedTrial(10)).problem).toBeUndefined();
 });

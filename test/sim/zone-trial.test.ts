@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { runZoneTrial } from '../../src/sim/index.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { encodeBatch, entryOf, parseBatch } from '../../src/socket-io/batch.ts';
 import { createAdapter } from '../../src/socket-io/index.ts';
 import { startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
 const emitOf = (...packet: unknown[]) => ({ type: 9, uid: 'u', nsp: '/', data: { packet } });
@@ -111,7 +112,7 @@ describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()
     expect(await responses).toEqual([null, ['reply']]);
   });
 
-  it('finds a server whose member joins later, and sends a burst in few broadcasts', async () => {
+  it('finds a server whose member joins later, and sends a burst in few broadcasts', LONG, async () => {
     const [a, b] = [await startNode('a'), await startNode('b')];
     const [one, two] = [serve(a), serve(b)];
     await b.join([a.self.address]);

@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { dropTcp, listen, range, scene, stamped, VERBS } from './scene.ts';
 
 const PLAIN = { tuning: { compression: false } };
@@ -48,7 +49,7 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     sim.crash('n0');
   });
 
-  it('the loss of a zone is reported although the queue of messages is full', async () => {
+  it('the loss of a zone is reported although the queue of messages is full', LONG, async () => {
     const { sim, clusters } = await scene(3, {}, (i) => ({ zone: i < 2 ? 'a' : 'b' }));
     const [sender, blocked] = clusters;
     const lost = [];
@@ -70,7 +71,7 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     [4, 400],
     [4, 2000],
     [100, 100],
-  ])('a member without TCP delays nobody else: bursts of %i messages of %i B', async (count, bytes) => {
+  ])('a member without TCP delays nobody else: bursts of %i messages of %i B', LONG, async (count, bytes) => {
     const { sim, sender, heard } = await warm(4);
     dropTcp(sim, 'n3');
     await steadily(sim, sender, 120, count, bytes);
@@ -83,21 +84,25 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     else expect(heard[2].ids.length === 120 * count || heard[2].gaps.length > 0).toBe(true);
   });
 
-  it.each([400, 16_000])('a member whose open connections are black-holed delays nobody else: %i B', async (bytes) => {
-    const { sim, sender, heard } = await warm(4);
-    const allow = dropTcp(sim, 'n3');
-    void send(sender, 't', stamped(sim, 0, 2000));
-    await sim.runAsync(10);
-    allow();
-    await steadily(sim, sender, 50, 4, bytes);
-    for (const { ids, lateMs } of heard.slice(0, 2)) {
-      expect(ids).toHaveLength(201);
-      expect(Math.max(...lateMs)).toBeLessThan(500);
-    }
-    expect(heard[2].ids.length === 201 || heard[2].gaps.length > 0).toBe(true);
-  });
+  it.each([400, 16_000])(
+    'a member whose open connections are black-holed delays nobody else: %i B',
+    LONG,
+    async (bytes) => {
+      const { sim, sender, heard } = await warm(4);
+      const allow = dropTcp(sim, 'n3');
+      void send(sender, 't', stamped(sim, 0, 2000));
+      await sim.runAsync(10);
+      allow();
+      await steadily(sim, sender, 50, 4, bytes);
+      for (const { ids, lateMs } of heard.slice(0, 2)) {
+        expect(ids).toHaveLength(201);
+        expect(Math.max(...lateMs)).toBeLessThan(500);
+      }
+      expect(heard[2].ids.length === 201 || heard[2].gaps.length > 0).toBe(true);
+    },
+  );
 
-  it('a member on a slow link delays nobody else, whether or not it was a delegate', async () => {
+  it('a member on a slow link delays nobody else, whether or not it was a delegate', LONG, async () => {
     for (const victim of range(7)) {
       const { sim, sender, heard } = await warm(8, PLAIN);
       sim.rule(({ to, lengthBytes }) => (to === `n${victim + 1}` && lengthBytes > 2000 ? { delayMs: 450 } : undefined));
@@ -107,7 +112,7 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     }
   });
 
-  it('short messages pass a broadcast of 8 MB', async () => {
+  it('short messages pass a broadcast of 8 MB', LONG, async () => {
     const { sim, sender, heard } = await warm(3);
     // A part takes as long as it does behind a full window at 10 Mbit/s.
     sim.rule(({ lengthBytes }) => (lengthBytes > 60_000 ? { delayMs: 400 } : undefined));
@@ -174,7 +179,7 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     expect(heard[0].ids.sort((a, b) => a - b)).toEqual(range(50).map((i) => 2 * i));
   });
 
-  it('after a pause of 13 s, nobody gets a message twice', async () => {
+  it('after a pause of 13 s, nobody gets a message twice', LONG, async () => {
     const { sim, clusters } = await scene(4);
     const topic = verb === 'publish' ? 't' : undefined;
     const heard = clusters.slice(1).map((cluster) => listen(sim, cluster, topic));
@@ -229,7 +234,7 @@ describe('broadcasts in parts', () => {
     expect(await send(10)).toEqual(range(10).map(() => 3));
   });
 
-  it("pass a member whose TCP stops while it is a forwarder's only delegate", async () => {
+  it("pass a member whose TCP stops while it is a forwarder's only delegate", LONG, async () => {
     const worstMs = [];
     for (const seed of range(8)) {
       const sim = new Simulation({ history: 0, seed, ...PLAIN });
@@ -266,6 +271,7 @@ describe('broadcasts in parts', () => {
 // Guarantee call-5
 it.each([undefined, 't'])(
   'each of 100 reliable messages of 1 MB to a blocked program arrives or rejects: topic %s',
+  LONG,
   async (topic) => {
     const { sim, clusters, warnings } = await scene(2, PLAIN);
     const heard = listen(sim, clusters[1], topic);
@@ -306,7 +312,7 @@ it('30 key rotations fail no message and cause no warning, although TCP retransm
   expect([published.ids, published.gaps, warnings.flat()]).toEqual([range(300), [], []]);
 });
 
-it('members that leave at once are not reported as dead', SWEEP, async () => {
+it('members that leave at once are not reported as dead', LONG_SWEEP, async () => {
   const dead = [];
   for (const seed of range(sweep(30, 300))) {
     const { sim, clusters } = await scene(seed % 15 === 0 ? 30 : 4 + (seed % 9), { seed });

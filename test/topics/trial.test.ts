@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag long
 import { expect, it } from 'vitest';
 import { runMessageTrial } from '../../src/sim/trial/message-trial.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';

@@ -24,6 +24,7 @@ import { encodeLeasePing, encodePing, pingSource } from '../../src/wire/messages
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
@@ -173,39 +174,46 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     ['neither', NO_KEY, '', {}],
     ['a key and zones', KEY, '', { hasZones: true }],
     ['a key and allowedCidrs', KEY, '', PRIVATE],
-  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label, options) => {
-    const { native, twin, filtering, counts, send, ping, fromPeer } = await setUp(key, label, 12, options);
-    /** The updates that the socket has merged, by the zone of their subject. */
-    const merged = { here: 0, there: 0 };
-    const prng = new Prng(key.length + label.length);
-    let last = twin.envelope.encode(ping(1), false);
-    for (let step = 0; step < 250; step++) {
-      const i = prng.below(14);
-      const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
-      const text = 'x'.repeat(step);
-      const fields = options.hasZones ? inZone(zoneOf(i), text) : { meta: bytesOf(text) };
-      const alive = member(i, { incarnation: incarnation + 1, ...fields });
-      const message = [
-        ping(prng.next() >>> prng.below(32) || 1),
-        deadBytes(`m${i}`, incarnation, PEER, EVIDENCE.confirmed),
-        // With zones the peer is the slice leader, and the table leaves updates about that member to the engine.
-        options.hasZones ? alive : fromPeer(alive),
-        prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, PEER) : deadBytes(`m${i}`, incarnation, PEER),
-      ][prng.below(prng.below(4) === 0 ? 4 : 3)];
-      const datagram = twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice();
-      const harm = prng.below(12);
-      if (harm === 0) datagram[prng.below(datagram.length)] ^= 1 << prng.below(8);
-      last = harm === 1 ? datagram.subarray(0, 1 + prng.below(datagram.length)) : harm === 2 ? last : datagram;
-      const events = native.seen.events.length;
-      if ((await send(last)) && native.seen.events.length > events) merged[zoneOf(i)]++;
-      expectSameBytes(native, twin);
-    }
-    expect(stateOf(native)).toEqual(stateOf(twin));
-    expect([native.engine.members(), native.seen.events]).toEqual([filtering.engine.members(), filtering.seen.events]);
-    expect(rejectedBy(twin)).toBeGreaterThan(10);
-    expect(counts.sent - counts.passedOn).toBeGreaterThan(60);
-    expect(Math.min(merged.here, merged.there)).toBeGreaterThan(10);
-  });
+  ])(
+    'with %s finishes the usual datagrams, with the same result as the engine',
+    LONG,
+    async (_, key, label, options) => {
+      const { native, twin, filtering, counts, send, ping, fromPeer } = await setUp(key, label, 12, options);
+      /** The updates that the socket has merged, by the zone of their subject. */
+      const merged = { here: 0, there: 0 };
+      const prng = new Prng(key.length + label.length);
+      let last = twin.envelope.encode(ping(1), false);
+      for (let step = 0; step < 250; step++) {
+        const i = prng.below(14);
+        const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
+        const text = 'x'.repeat(step);
+        const fields = options.hasZones ? inZone(zoneOf(i), text) : { meta: bytesOf(text) };
+        const alive = member(i, { incarnation: incarnation + 1, ...fields });
+        const message = [
+          ping(prng.next() >>> prng.below(32) || 1),
+          deadBytes(`m${i}`, incarnation, PEER, EVIDENCE.confirmed),
+          // With zones the peer is the slice leader, and the table leaves updates about that member to the engine.
+          options.hasZones ? alive : fromPeer(alive),
+          prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, PEER) : deadBytes(`m${i}`, incarnation, PEER),
+        ][prng.below(prng.below(4) === 0 ? 4 : 3)];
+        const datagram = twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice();
+        const harm = prng.below(12);
+        if (harm === 0) datagram[prng.below(datagram.length)] ^= 1 << prng.below(8);
+        last = harm === 1 ? datagram.subarray(0, 1 + prng.below(datagram.length)) : harm === 2 ? last : datagram;
+        const events = native.seen.events.length;
+        if ((await send(last)) && native.seen.events.length > events) merged[zoneOf(i)]++;
+        expectSameBytes(native, twin);
+      }
+      expect(stateOf(native)).toEqual(stateOf(twin));
+      expect([native.engine.members(), native.seen.events]).toEqual([
+        filtering.engine.members(),
+        filtering.seen.events,
+      ]);
+      expect(rejectedBy(twin)).toBeGreaterThan(10);
+      expect(counts.sent - counts.passedOn).toBeGreaterThan(60);
+      expect(Math.min(merged.here, merged.there)).toBeGreaterThan(10);
+    },
+  );
 
   it('with allowedCidrs passes on all joins and all datagrams from outside, for the engine to check', async () => {
     const { native, twin, filtering, peer, send, ping, fromPeer } = await setUp(KEY, '', 12, PRIVATE);

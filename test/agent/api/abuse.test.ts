@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { startNodes } from '../../helpers/clusters.ts';
+import { LONG } from '../../helpers/long.ts';
 import { ask, RawClient, TestViewer } from '../http/client.ts';
 import { serve } from './serve.ts';
 
-test('failure detection does not feel what clients do to the HTTP server', async () => {
+test('failure detection does not feel what clients do to the HTTP server', LONG, async () => {
   const [a, b] = await startNodes(['a', 'b']);
   const server = await serve(a);
   const doubts: string[] = [];

@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import type { MapSummary, Network, Spread, Suspicion } from '../../../src/agent/view/messages.ts';
 import { nextEvent, startNodes } from '../../helpers/clusters.ts';

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import { CheckHost, RunningCheck } from '../../../src/agent/checks/running-check.ts';
 import { withOneTimer } from '../../../src/agent/one-timer.ts';
 import { type CheckDefinition, readCheck } from '../../../src/agent/services/definition.ts';
+import { LONG } from '../../helpers/long.ts';
 import { TestClock } from '../view/stubs.ts';
 
 let clock: TestClock;
@@ -121,7 +122,7 @@ describe('a check with a time to live', () => {
     expect(givenUp).toEqual(['b', 'a']);
   });
 
-  test('five thousand checks share one timer', () => {
+  test('five thousand checks share one timer', LONG, () => {
     for (let i = 0; i < 5000; i++) start({ TTL: `${10 + (i % 50)}s` });
     expect(clock.timers).toBe(1);
   });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { readDocument } from '../../../src/agent/input/document.ts';
 import { InputError } from '../../../src/agent/input/text.ts';
 import { readText } from '../../helpers/files.ts';
+import { LONG_SWEEP } from '../../helpers/long.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
 const read = (text: string): unknown => readDocument({ name: 'a.hcl', text, isDamaged: false }, () => undefined);
@@ -46,7 +47,7 @@ test.each([
   expect(() => read(text)).toThrow(`a.hcl:${message}`);
 });
 
-test('whatever is printed as HCL is read back', SWEEP, () => {
+test('whatever is printed as HCL is read back', LONG_SWEEP, () => {
   const { object } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },

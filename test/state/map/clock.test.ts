@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
 import { concatBytes, textOf } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { type MapCluster, mapCluster, text, untilSame } from './simulated.ts';
 
 const MINUTE_MS = 60_000;
@@ -46,7 +47,7 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
   });
 
   // Guarantee map-12
-  it.each([2, 3, 12])('after a jump in a cluster of %d loses no write, and an own key is withdrawn', (count) => {
+  it.each([2, 3, 12])('after a jump in a cluster of %d loses no write, and an own key is withdrawn', LONG, (count) => {
     const { simulation, maps } = mapCluster(count);
     const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
     first.own.set('web', '8080');
@@ -66,27 +67,31 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
     [0, true],
     [510, false],
     [680, false],
-  ])('while its node is cut off keeps the order of all writes (healed after %i ms, by join(): %s)', (ms, joins) => {
-    const { simulation, maps } = mapCluster(3);
-    const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
-    for (const key of ['a', 'b', 'd']) other.set(key, 'old');
-    untilSame(simulation, maps);
-    const heal = simulation.partition(['n0']);
-    simulation.run(5000);
-    simulation.node('n0').clockErrorMs = errorMs;
-    other.set('a', 'first');
-    simulation.run(2000);
-    first.set('a', 'second');
-    first.set('b', 'first');
-    first.delete('d');
-    simulation.run(2000);
-    other.set('b', 'second');
-    simulation.run(ms);
-    heal();
-    if (joins) simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
-    simulation.run(30_000);
-    for (const map of maps) expect(contentOf(map)).toEqual({ a: 'second', b: 'second' });
-  });
+  ])(
+    'while its node is cut off keeps the order of all writes (healed after %i ms, by join(): %s)',
+    LONG,
+    (ms, joins) => {
+      const { simulation, maps } = mapCluster(3);
+      const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
+      for (const key of ['a', 'b', 'd']) other.set(key, 'old');
+      untilSame(simulation, maps);
+      const heal = simulation.partition(['n0']);
+      simulation.run(5000);
+      simulation.node('n0').clockErrorMs = errorMs;
+      other.set('a', 'first');
+      simulation.run(2000);
+      first.set('a', 'second');
+      first.set('b', 'first');
+      first.delete('d');
+      simulation.run(2000);
+      other.set('b', 'second');
+      simulation.run(ms);
+      heal();
+      if (joins) simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
+      simulation.run(30_000);
+      for (const map of maps) expect(contentOf(map)).toEqual({ a: 'second', b: 'second' });
+    },
+  );
 
   it('does not make the records of a restored snapshot newer than they are', () => {
     const { simulation, maps } = mapCluster(3);

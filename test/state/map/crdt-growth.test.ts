@@ -5,6 +5,7 @@ import { Simulation } from '../../../src/sim/index.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
 import { FOLDED_MIN } from '../../../src/state/store/counter-folds.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { mapCluster, untilSame } from './simulated.ts';
 
 const HOUR_MS = 3_600_000;
@@ -51,7 +52,7 @@ describe('the parts that ended processes leave in a counter', () => {
     expect(states(maps)).toEqual(maps.map(() => [1201, true]));
   });
 
-  it('count once when both sides of a partition have summed them up', () => {
+  it('count once when both sides of a partition have summed them up', LONG, () => {
     const { sim, maps } = afterRestarts();
     sim.run(0.6 * HOUR_MS);
     const heal = sim.partition(['n0']);

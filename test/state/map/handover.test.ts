@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
 import { Prng } from '../../../src/util/prng.ts';
-import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { LONG_SWEEP } from '../../helpers/long.ts';
+import { sweep } from '../../helpers/sweep.ts';
 
 /** One process, `old`, with so many keys, on a network that takes a while to carry them. */
 async function onlyCopy(keys) {
@@ -28,7 +29,7 @@ async function onlyCopy(keys) {
 
 describe('leave()', () => {
   // Guarantee map-5
-  it('keeps all keys when the only process is replaced three times', SWEEP, async () => {
+  it('keeps all keys when the only process is replaced three times', LONG_SWEEP, async () => {
     const keys = sweep(4000, 20_000);
     const { sim, start, warnings } = await onlyCopy(keys);
     let last = 'old';

@@ -5,6 +5,7 @@ import { encodeMixed, parseMixed } from '../../../src/cluster/leaf/request.ts';
 import { askCore, readThrough } from '../../../src/sim/soak/leaf-reader.ts';
 import { checkIdleAsync } from '../../../src/sim/trial/idle.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { programs, range, text } from './simulated.ts';
 
 const read = async (cluster, map, key) => text(parseMixed(await cluster.requestMap({ do: 'get', map, key })).bytes);
@@ -31,7 +32,7 @@ it('a map with a secret is read, the cluster is idle afterwards, and the secret 
   await checkIdleAsync(sim, { messages: 0 });
 });
 
-it("a leaf writes and reads 40 maps of each member, within the holder's limits", async () => {
+it("a leaf writes and reads 40 maps of each member, within the holder's limits", LONG, async () => {
   const { sim, clusters } = await programs(['a', 'b']);
   const names = range(80).map((i) => clusters[i % 2].map(`m${i}`, { limits: { valueBytes: 3 } }).name);
   const leaf = sim.addLeaf('leaf', ['a']);

@@ -9,6 +9,7 @@ import type { MapStore } from '../../../src/state/store/map-store.ts';
 import { encodeValue, KEY_SPACE, recordKey, type Space, tagOf, writerOf } from '../../../src/state/store/record.ts';
 import { KIND } from '../../../src/state/store/record-table.ts';
 import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { type MapCluster, mapCluster, text, untilSame } from './simulated.ts';
 
 const NO_GROUP = new Uint8Array(0);
@@ -115,7 +116,7 @@ describe('entries that only their owner may write', () => {
 
 describe('a register', () => {
   // If each value were compared with each other value, this would exceed the time limit on any machine.
-  it('a register with 40,000 concurrent values is read quickly', () => {
+  it('a register with 40,000 concurrent values is read quickly', LONG, () => {
     const { maps } = mapCluster(1);
     const [map] = maps as [ReplicatedMap];
     for (let i = 0; i < 40_000; i++) {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
 import { copyEntry, decodeValue, encodeValue, KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { joined } from '../../helpers/simulations.ts';
 import { mapCluster, text, untilSame } from './simulated.ts';
 
@@ -133,7 +134,7 @@ describe('a map of constant content has constant size', () => {
     expect(Math.max(third.dormant, last.dormant)).toBeLessThanOrEqual(375);
   });
 
-  it('when the sums of the tombstones never match, because clocks are apart', () => {
+  it('when the sums of the tombstones never match, because clocks are apart', LONG, () => {
     const ahead = (simulation) => {
       simulation.node('n1').clockErrorMs = 8000;
     };

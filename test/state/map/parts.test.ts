@@ -1,3 +1,4 @@
+// @module-tag long
 // The parts below the map: bytes in pages, keys and values, rumors from unknown senders.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -5,6 +5,7 @@ import { MapStore } from '../../../src/state/store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { RecordTable } from '../../../src/state/store/record-table.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { mapCluster, untilSame } from './simulated.ts';
 
 const PEERS = ['a', 'b', 'c'];
@@ -57,7 +58,7 @@ it('a burst cancels the spare transmissions, also of records that were there bef
   expect(rumors.waiting).toBe(0);
 });
 
-it('while new records keep coming, further copies share packets with them', () => {
+it('while new records keep coming, further copies share packets with them', LONG, () => {
   const { simulation, maps } = mapCluster(40);
   const sent = () => maps.reduce((sum, { stats }) => sum + stats.packetsSent, 0);
   const before = sent();

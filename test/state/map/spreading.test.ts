@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
+import { LONG } from '../../helpers/long.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { mapCluster, text } from './simulated.ts';
 
@@ -83,7 +84,7 @@ describe('30 members that write ten times a second', () => {
   const staleness = (sim, maps, readers) =>
     Math.max(...readers.flatMap((map) => maps.map((_, i) => sim.nowMs - Number(text(map.get(`k${i}`))))));
 
-  it('send fewer than 72 packets each per second, and have all values within a second', () => {
+  it('send fewer than 72 packets each per second, and have all values within a second', LONG, () => {
     const { simulation: sim, maps } = mapCluster(30, {}, { history: 0 });
     writeFor(sim, maps, 1000);
     const before = sim.packetsSent;
@@ -92,7 +93,7 @@ describe('30 members that write ten times a second', () => {
     expect(staleness(sim, maps, maps)).toBeLessThan(1000);
   });
 
-  it('do not wait for a hub whose program is blocked', () => {
+  it('do not wait for a hub whose program is blocked', LONG, () => {
     const { simulation: sim, maps } = mapCluster(30, {}, { history: 0 });
     const others = maps.slice(1);
     writeFor(sim, others, 1000);

@@ -1,6 +1,7 @@
 // synced(): from when on a node that has just started can trust what it reads.
 import { describe, expect, it } from 'vitest';
 import type { SimulationOptions } from '../../../src/sim/index.ts';
+import { LONG_SWEEP } from '../../helpers/long.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { mapCluster } from './simulated.ts';
 
@@ -103,7 +104,7 @@ describe('synced() on a bad network', () => {
     expect(p99({ loss: 0.02 })).toBeLessThan(2000);
   });
 
-  it('needs no second exchange with 10 % loss, and packets that are duplicated and reordered', SWEEP, () => {
+  it('needs no second exchange with 10 % loss, and packets that are duplicated and reordered', LONG_SWEEP, () => {
     expect(p99({ loss: 0.1, duplication: 0.2, reordering: 0.2 })).toBeLessThan(5000);
   });
 

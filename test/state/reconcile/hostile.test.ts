@@ -3,11 +3,12 @@ import { expect, it } from 'vitest';
 import { RegisterStore } from '../../../bench/state/register-store.ts';
 import { RangeDraft } from '../../../src/state/reconcile/range-message.ts';
 import { RANGE, STRATEGY_ID } from '../../../src/state/reconcile/strategies.ts';
+import { LONG } from '../../helpers/long.ts';
 import { HostileConversations } from './hostile.ts';
 import { bytes, randomPair } from './pair.ts';
 
 // `make fuzz` does the same with other seeds and many more messages.
-it('damaged messages never throw, and the stores still become equal', () => {
+it('damaged messages never throw, and the stores still become equal', LONG, () => {
   const hostile = new HostileConversations(1);
   const reasons = new Map<string, number>();
   for (let i = 0; i < 4000; i++) {
