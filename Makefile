@@ -235,7 +235,7 @@ platforms: build ## The packed package on Windows under Wine and on arm64 under 
 	@node scripts/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
 	@CI=true node scripts/interop.mjs platforms
 
-release-check: build ## What a release must pass beside .ci/run: the full sweeps, the long suites, other platforms (two hours)
+release-check: build ## What a release must pass beside .ci/run: the full sweeps, the long suites, other platforms (several hours)
 	@scripts/release-check.sh
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)

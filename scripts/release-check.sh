@@ -27,12 +27,20 @@ check() {
 check sweeps
 check sim-swarm "--overload --seeds 500"
 check sim-swarm "--messages --seeds 1000"
+check sim-swarm "--soak --seeds 500"
+check sim-swarm "--starved --seeds 500"
+BASE=a49107c7 SEEDS=20 check sim-mixed
+check test-all-nodes
 check interop "installs tools runtimes ecosystem flags restarts settled"
 check platforms
 
 # The benchmarks that the manual names, in a short form where there is one. They show that each still runs, and publish nothing.
 check changes "--members 100"
 check maps "--days 1"
+check zones "--members 100"
+check fast "--nodes 1000 --part targets"
+check fast-sockets "--part rest --nodes 1000"
+check sim-speed "--nodes 1000 --seconds 10"
 check founding "--members 60"
 check pubsub "--processes 3 --bytes 100 --rounds 1"
 check isolation

@@ -8,6 +8,7 @@
  * --json FILE   rows and series of all that ran
  * --write       put the data of the diagrams into docs/data
  */
+
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -17,6 +18,7 @@ import { Piscina } from 'piscina';
 import { methodLine } from '../../scripts/markers.mjs';
 import type { AnyExperiment, Report, Scale } from './experiment.ts';
 import { EXPERIMENTS, experimentOf } from './experiments.ts';
+import { isKnownMiss } from './known-misses.ts';
 
 const { values } = parse();
 const scale: Scale = values.small ? 'small' : 'full';
@@ -46,6 +48,13 @@ if (values.json !== undefined)
   writeFileSync(values.json, `${JSON.stringify({ where: methodLine(command), done }, null, 1)}\n`);
 const total = done.reduce((sum, { report }) => sum + report.rows.length, 0);
 process.stdout.write(`${total - misses} of ${total} rows pass\n`);
+// The small form has too few runs for the tolerances.
+for (const { name, report } of values.small ? [] : done) {
+  for (const { what } of report.rows.filter((row) => !row.isPass && !isKnownMiss(name, row.what))) {
+    process.stderr.write(`unexpected miss in ${name}: ${what}\n`);
+    process.exitCode = 1;
+  }
+}
 
 function parse() {
   try {

@@ -1,15 +1,19 @@
+// @module-tag slow
 // A row of the detector's state machines that no simulation takes is either untested or unreachable.
 import { expect, it } from 'vitest';
 import { RING_PROBE, STATE_MACHINES } from '../../src/protocol/detector/transitions.ts';
+import { LONG } from '../helpers/long.ts';
 import { playSkirmish } from '../helpers/skirmish.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-// The rarest rows need some hundred runs, so there is no short form.
-it.runIf(sweep(false, true))('the simulator takes every transition of the failure detector', SWEEP, () => {
+/** These seeds take all rows together. When the detector has changed, the test searches further. */
+const SEEDS = [1, 4, 6, 8, 30, 47, 59, 67, 69, 82, 102, 123, 130, 149];
+
+it('the simulator takes every transition of the failure detector', LONG, () => {
   const untaken = () =>
     STATE_MACHINES.flatMap(({ name, transitions }) =>
       transitions.filter(({ count }) => count === 0).map(({ from, event }) => `${name}: ${from}, ${event}`),
     );
+  for (const seed of SEEDS) playSkirmish(seed);
   for (let seed = 1; seed <= 2000 && untaken().length > 0; seed++) playSkirmish(seed);
   expect(untaken()).toEqual([]);
 });
