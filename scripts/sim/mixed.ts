@@ -1,5 +1,6 @@
 // `make sim-mixed BASE=<commit>`: runs trials in which a third of the processes have the engine, the driver, the maps
 // and the Cluster of that commit. Which ones changes with each restart, as in a rolling upgrade. Exits with 1 when a seed fails.
+import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { ROOT } from '../release/build.ts';
@@ -13,6 +14,7 @@ function choosing(file: string, name: string, body: string, form: 'class' | 'fun
   const contents = `
     import { ${name} as Ours } from ${from(ROOT)};
     import { ${name} as Theirs } from ${from(sweep.base)};
+    export * from ${from(ROOT)};
     export ${form === 'class' ? `class ${name} { ${body} }` : `const ${name} = ${body};`}`;
   return {
     name,
@@ -56,6 +58,7 @@ const trials = await loadTrials(ROOT, [
     `(node, ...args) => {
        const cluster = (node.engine.isOld ? Theirs : Ours)(node, ...args);
        cluster[Symbol.for('hearsay.crash')] ??= () => {};
+       cluster.isOld = node.engine.isOld;
        const { link, rejoiner } = node;
        // The bridge of a release without a RuntimeCore leaves the rejoiner to the simulation.
        if (!link.onTurnEnd) {
@@ -72,10 +75,21 @@ const trials = await loadTrials(ROOT, [
     'SimMaps',
     'constructor(node, ...args) { return new (node.engine.isOld ? Theirs : Ours)(node, ...args); }',
   ),
+  // Actors use the internals of their own release's Cluster.
+  ...(existsSync(join(sweep.base, 'src/actors'))
+    ? [
+        choosing(
+          'actors/index.ts',
+          'actors',
+          '(cluster, ...args) => (cluster.isOld ? Theirs : Ours)(cluster, ...args)',
+          'function',
+        ),
+      ]
+    : []),
 ]);
 // Older members need gossip, which exceeds the limits of `changes`, and flap in the partial partitions of `detector`.
-// They also lack what `messages` and `starved` check.
-const UNMIXED = ['changes', 'detector', 'messages', 'starved'];
+// They also lack what `messages` and `starved` check. `overload` preloads the tables, which needs kernels of one release.
+const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'starved'];
 for (const kind of kindsOf(trials, sweep).filter((each) => !UNMIXED.includes(each))) {
   let failed = 0;
   for (const seed of sweep.seeds) {
