@@ -1,5 +1,6 @@
 import { bytesEqual, bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { Slab } from '../util/slab.ts';
 import { type Host, type HostRecord, isCounter, recordOf, SHARD_COUNT_MAX } from './hosts.ts';
 import { type Epoch, LINEAGE_MAX, type Lineage } from './lineage.ts';
 import type { CallHeaders, ShardPhase } from './types.ts';
@@ -157,22 +158,16 @@ export interface StatusReply {
 /** Fields of JSON from the network. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-const SLAB_BYTES = 8192;
-let slab = new ArrayBuffer(0);
-let slabEnd = 0;
+/** A waiting message keeps its whole slab alive, so short messages have smaller slabs. */
+const [shortSlab, longSlab] = [new Slab(1024), new Slab(16_384)];
+const slabFor = (length: number): Slab => (length > shortSlab.lengthMax ? longSlab : shortSlab);
 
 /**
  * Allocates memory for a message that is never passed to a program. Short messages share a buffer, which saves garbage
  * collection.
  */
 function allocate(length: number): Uint8Array {
-  if (length > SLAB_BYTES / 8) return new Uint8Array(length);
-  if (slabEnd + length > slab.byteLength) {
-    slab = new ArrayBuffer(SLAB_BYTES);
-    slabEnd = 0;
-  }
-  slabEnd += length;
-  return new Uint8Array(slab, slabEnd - length, length);
+  return length > longSlab.lengthMax ? new Uint8Array(length) : slabFor(length).take(length);
 }
 
 const encoder = new TextEncoder();
@@ -183,10 +178,10 @@ const encoder = new TextEncoder();
  */
 export function temporaryBytesOf(text: string): Uint8Array {
   // UTF-8 takes at most three bytes for each unit of a string.
-  if (3 * text.length > SLAB_BYTES / 8) return bytesOf(text);
+  if (3 * text.length > longSlab.lengthMax) return bytesOf(text);
   const bytes = allocate(3 * text.length);
   const { written } = encoder.encodeInto(text, bytes);
-  slabEnd -= bytes.length - written;
+  slabFor(bytes.length).giveBack(bytes.length - written);
   return bytes.subarray(0, written);
 }
 
