@@ -51,8 +51,6 @@ export class BroadcastBatch {
     const index = this.#count++;
     this.#bytesMax = this.#limitWith(head.length + data.length);
     this.#end = writeEntry(this.#buffer, this.#end, head, data);
-    // Without acknowledgements, all messages have the same result.
-    if (!this.#mode.wantsReport) return this.#results as Promise<Delivery>;
     return this.#results.then((results) => (Array.isArray(results) ? (results[index] as Delivery) : results));
   }
 
