@@ -1,7 +1,7 @@
 // @module-tag long
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { holdDefaultPorts, listening } from '../helpers/servers.ts';
+import { AWAITS_PORTS, holdDefaultPorts, listening, occupy } from '../helpers/servers.ts';
 import { ANY_PORT, Machine } from './machine.ts';
 
 let machine: Machine;
@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => machine.end());
 
 describe('agents of one machine', () => {
-  it('find each other without settings, and commands ask the first one', async () => {
+  it('find each other without settings, and commands ask the first one', AWAITS_PORTS, async () => {
     await holdDefaultPorts();
     const first = machine.start(['agent', '--log-format', 'text']);
     await first.until('alone: start another member with `hearsay agent --join');
@@ -25,17 +25,14 @@ describe('agents of one machine', () => {
     expect(left.trim().split('\n')).toHaveLength(1);
   });
 
-  it('take other ports when theirs are busy, and do not join whoever has them', async () => {
+  it('take other ports when theirs are busy, and do not join whoever has them', AWAITS_PORTS, async () => {
+    // Agents of other tests take the HTTP port without holding the default ports.
+    await occupy(7380, '0.0.0.0');
     await holdDefaultPorts();
-    const others = [7946, 7380].map((port) =>
-      createServer()
-        .listen(port, '0.0.0.0')
-        .on('error', () => undefined),
-    );
+    await occupy(7946, '0.0.0.0');
     const agent = machine.start(['agent', '--log-format', 'text']);
     await agent.until('alone: start another member');
     expect(agent.output).not.toMatch(/:7946\b|:7380\b/);
-    for (const server of others) server.close();
   });
 
   it('are asked by name, and a name that no agent has is answered with those that there are', async () => {

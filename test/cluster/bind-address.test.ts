@@ -1,8 +1,5 @@
-// @module-tag long
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/input/advertise.ts';
 import { findSeeds } from '../../src/cluster/input/find-seeds.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
@@ -10,7 +7,7 @@ import { knowsOtherMachines } from '../../src/cluster/runtime/local-seeds.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
-import { freeAddress, holdDefaultPorts } from '../helpers/servers.ts';
+import { AWAITS_PORTS, freeAddress, holdDefaultPorts, occupy } from '../helpers/servers.ts';
 
 const NOT_SELF = (): boolean => false;
 
@@ -30,13 +27,9 @@ describe('a node without `bind`', () => {
     expect(bindCandidates(undefined, false)).toEqual(ports.map((port) => ({ host: '0.0.0.0', port })));
   });
 
-  it('the 17th node of a machine takes port 7962', async () => {
+  it('the 17th node of a machine takes port 7962', AWAITS_PORTS, async () => {
     await holdDefaultPorts();
-    for (let port = 7946; port < 7962; port++) {
-      const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
-      onTestFinished(() => void server.close());
-      await once(server, 'listening');
-    }
+    for (let port = 7946; port < 7962; port++) await occupy(port, '127.0.0.1');
     const seed = await startNode('seed');
     const { self } = await startNode('17th', { bind: undefined, seeds: [seed.self.address] });
     expect(self.address).toBe('127.0.0.1:7962');

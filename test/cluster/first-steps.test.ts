@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Folder, freePort } from '../../scripts/programs.mjs';
 import { programsOf } from '../helpers/documents.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
-import { freeAddress, holdDefaultPorts } from '../helpers/servers.ts';
+import { AWAITS_PORTS, freeAddress, holdDefaultPorts } from '../helpers/servers.ts';
 
 const [a, b, c] = ['node-a', 'node-b', 'node-c'] as const;
 let folder: Folder;
@@ -16,7 +16,7 @@ beforeEach(async () => {
   await holdDefaultPorts();
   folder = new Folder();
   folder.write('node.mjs', programsOf('README.md')['node.mjs'] as string);
-});
+}, AWAITS_PORTS.timeout);
 afterEach(() => folder.end());
 
 // Other systems have no second loopback address.

@@ -1,10 +1,12 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 import { freePort } from '../../scripts/programs.mjs';
 
 /** Whoever listens here may use the default ports. It lies below the range of freePort(). */
 const LOCK_PORT = 19_946;
+/** The options of a test that waits for a default port, which another file may keep for as long as it runs. */
+export const AWAITS_PORTS = { timeout: 900_000 };
 
 /**
  * An address for a test that needs it to stay closed, or binds it later. A port that the kernel chose and a test has
@@ -36,6 +38,13 @@ export async function holdDefaultPorts(): Promise<void> {
         .resume(),
     );
   }
+}
+
+/** Listens on this port until the test ends. Waits if another test has it. */
+export async function occupy(port: number, host: string): Promise<void> {
+  const server = createServer((socket) => socket.destroy());
+  onTestFinished(() => void server.close());
+  await vi.waitFor(() => once(server.listen(port, host), 'listening'), AWAITS_PORTS);
 }
 
 /** Lets a server listen on a free port of a loopback address. Resolves with that port. */
