@@ -201,6 +201,11 @@ export class Ring {
     this.lastProber = prober;
   }
 
+  /** True when our last unanswered probe began after `sinceMs`, and got no nack from any indirect prober. */
+  lacksProbers(sinceMs: number): boolean {
+    return this.#unanswered?.stage === 'inconclusive' && this.#unanswered.startMs > sinceMs;
+  }
+
   /** Keeps listening for the ack of the last unanswered probe. A late ack still tells us the round-trip time. */
   awaitLateAck(probe: RingProbe): void {
     this.#unanswered?.close();

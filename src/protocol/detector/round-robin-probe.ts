@@ -19,7 +19,7 @@ export interface AckReaders {
 interface RoundRobin {
   readonly probes: Few<RoundRobinProbe>;
   readonly readers: AckReaders;
-  readonly ring: { probe(slot: number, waitedMs: number): void };
+  readonly ring: { probe(slot: number, waitedMs: number): void; lacksProbers(sinceMs: number): boolean };
   silenceMs(nowMs: number): number;
 }
 
@@ -41,6 +41,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   #waitedMs = 0;
   #nacksExpected = 0;
   #nacksReceived = 0;
+  /** The expected nacks of probers without the fast profile. */
+  #slowNacksExpected = 0;
   /** True when the operating system refused to send our packet. A later ack then says nothing about our own health. */
   #isUnreachable = false;
   #isAckedByStream = false;
@@ -166,7 +168,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     stats.probesFailed++;
     const isOnRing = this.#isOnRing;
-    this.#take(isOnRing && this.#nacksReceived > 0 ? 'nack' : 'silence');
+    this.#take(isOnRing && this.#nacksReceived > 0 && !this.#isLastFast ? 'nack' : 'silence');
     if (this.#stage === 'ring probe') this.#roundRobin.ring.probe(slot, this.#waitedMs);
     else if (isOnRing) this.port.suspicions.accuse(nowMs, this, false, undefined, this.#waitedMs);
     else this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
@@ -176,6 +178,15 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   get #isOnRing(): boolean {
     const { context } = this.port;
     return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelySpoofed(this.slot);
+  }
+
+  /**
+   * True when only members without the fast profile seem to be left. A ring probe does not wait for their nacks, so it
+   * would never reach a conclusion.
+   */
+  get #isLastFast(): boolean {
+    const sinceMs = this.startMs - lossyLinkMs(this.port.context.config);
+    return this.#nacksReceived === this.#slowNacksExpected && this.#roundRobin.ring.lacksProbers(sinceMs);
   }
 
   #take(event: EventOf<typeof ROUND_ROBIN_PROBE>): void {
@@ -195,6 +206,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     for (const prober of pickedSlots(kernels.table, picked)) {
       const nack = members.protocolMax(prober) >= NACK_VERSION;
       if (nack) this.#nacksExpected++;
+      if (nack && !members.isFastPeer(prober)) this.#slowNacksExpected++;
       this.viaProber(prober, nack);
     }
     if (config.disableTcpPings || members.protocolMax(this.slot) < STREAM_PING_VERSION) return;
