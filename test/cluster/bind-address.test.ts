@@ -1,3 +1,4 @@
+// @module-tag long
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/input/advertise.ts';
