@@ -213,8 +213,8 @@ export class Suspicions implements SuspicionTimers {
     let waitMs = 0;
     if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
     else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
-    // The time for which we were cut off does not count towards the pauses that the suspect has announced. Signs that come
-    // after the suspicion's normal end are ignored, or they could defer it for ever.
+    // The time for which we were cut off does not count towards the pauses that the suspect has announced. That time ends
+    // with the suspicion's normal duration at the latest, or further signs could defer the suspicion for ever.
     const sinceMs = Math.min(this.cutOffMs, running.suspicion.startMs + config.fastSuspicionMs);
     const pauseMs = sinceMs + announcedPauseMs(this.#context, running.slot) - nowMs;
     return Math.max(waitMs, pauseMs, running.poll?.indirectAckMs ?? 0);
