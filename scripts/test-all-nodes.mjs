@@ -6,7 +6,8 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const LIMIT_MS = 10 * 60_000;
+// Only ends a run that hangs.
+const LIMIT_MS = 60 * 60_000;
 const args = process.argv.slice(2);
 const onlyAt = args.indexOf('--only');
 const majors = onlyAt < 0 ? [20, 22, 24] : [Number(args[onlyAt + 1])];

@@ -154,7 +154,9 @@ test.each([
     await run('npm', ['install', '--no-audit', '--prefer-offline', `git+${pathToFileURL(root)}`], options);
     for (const [file, head] of Object.entries(HEADS)) {
       writeFileSync(join(project, file), `${head}${APPLICATION}`);
-      expect(await run('node', [file], options)).toEqual({ stdout: `2 2 ${backend}\n`, stderr: '' });
+      const stderr =
+        backend === 'js' ? expect.stringMatching(/^.*HEARSAY_NATIVE_MISSING.*\n.*--trace-warnings.*\n$/) : '';
+      expect(await run('node', [file], options)).toEqual({ stdout: `2 2 ${backend}\n`, stderr });
     }
     const { stdout } = await run('npx', ['--no', 'hearsay', 'sim', '--seed', '1'], options);
     expect(stdout).toContain('all invariants held');

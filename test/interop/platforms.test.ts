@@ -91,14 +91,20 @@ describe.each(Object.entries(TARGETS))('%s', (_, { command, addon, forFetch = []
     await b.until('a failed');
   });
 
-  test("the README's caller reaches its service, and the successor of an instance that has crashed", SLOW, async () => {
-    const first = node(...forFetch, 'web.mjs', '8081');
-    await first.until('offers web');
+  test("the README's caller fails over when the instance that answers crashes", SLOW, async () => {
+    const instances = [];
+    for (const port of ['8081', '8082']) {
+      instances.push(node(...forFetch, 'web.mjs', port));
+      await instances.at(-1).until('offers web');
+    }
+    const answers = instances.map(({ output }) => `hello from ${/^(.*) offers web$/m.exec(output())[1]}\n`);
+    expect(answers[0]).not.toBe(answers[1]);
     const caller = node(...forFetch, 'call.mjs');
-    await caller.until('hello from');
-    await stopChild(first.child);
-    await node(...forFetch, 'web.mjs', '8082').until('offers web');
-    await caller.until(new RegExp(`^[^]{${caller.output().length}}[^]*hello from`));
+    await caller.until(/hello from .*\n/);
+    const chosen = answers.findIndex((answer) => caller.output().includes(answer));
+    await stopChild(instances[chosen].child);
+    const { length } = caller.output();
+    await expect.poll(() => caller.output().slice(length), POLL).toContain(answers[1 - chosen].repeat(4));
   });
 
   test("the README's counter goes on when the process that holds it is stopped", SLOW, async () => {
