@@ -90,7 +90,7 @@ class ReceiveFastPath {
     if (const auto digest = is_ping ? heartbeat_table.renew(row, now_ms, datagram, plain) : std::nullopt)
       return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_updates;
     const uint32_t allowed = table->rows().word(table::fastPath);
-    if (is_ping ? (allowed & fast_path::pings) == 0 : allowed == 0 || pings_only) return Outcome::passed_on;
+    if (allowed == 0 || (pings_only && !is_ping)) return Outcome::passed_on;
     store(codec::packetsOffset + packet::offset, kInbox);
     store(codec::packetsOffset + packet::length, static_cast<uint32_t>(plain.size()));
     const uint32_t count = codec_.index(1);

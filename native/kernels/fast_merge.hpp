@@ -77,6 +77,8 @@ inline bool is_plain_ping(const MemberRows& rows, Interner& names, Interner& pro
   const uint32_t sender = slot_named(ping.from_offset, ping.from_length);
   if (ping.number == kHeartbeat || !rows.is_used(target) || !rows.is_self(target) || !rows.is_used(sender))
     return false;
+  const uint32_t kinds = fast_path::pings | (sender + 1 == rows.word(table::successor) ? fast_path::successorPings : 0);
+  if ((rows.word(table::fastPath) & kinds) == 0) return false;
   const Row& row = rows.row(sender);
   const Profile profile(profiles.bytes(row.profile_id));
   return row.status == status::alive && (row.flags & (row_flag::heard | row_flag::self)) == row_flag::heard &&

@@ -171,7 +171,7 @@
   X(bootstrap, 1) X(fastPath, 2)
 
 #define HEARSAY_FAST_PATH(X) \
-  X(pings, 1) X(fromLeader, 2) X(fromOrigin, 4) X(joins, 8) X(all, 15)
+  X(pings, 1) X(fromLeader, 2) X(fromOrigin, 4) X(joins, 8) X(successorPings, 16) X(all, 31)
 
 #define HEARSAY_LANE(X) \
   X(membership, 0) X(user, 1)

@@ -101,7 +101,9 @@ export const FAST_PATH = {
   fromOrigin: 4,
   /** With `fromLeader` or `fromOrigin`: also handle alive messages about members that the table does not know yet. */
   joins: 8,
-  all: 15,
+  /** Like `pings`, but only those of our successor on the ring. */
+  successorPings: 16,
+  all: 31,
 } as const;
 
 export const LANE = { membership: 0, user: 1 } as const;

@@ -49,6 +49,8 @@ export interface Host {
   queue: ProgramQueue | undefined;
   /** When the process last resumed after a pause of several seconds. */
   resumedMs: number;
+  /** The event loop's lag: a moving average of how late the engine's timers fire, ms. */
+  lagMs: number;
 }
 
 export interface BuiltInPort extends LayerPort {

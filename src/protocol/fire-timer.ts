@@ -2,9 +2,15 @@ import { TIMER, type Timer } from './base/timers.ts';
 import type { Ping } from './detector/ping.ts';
 import type { EngineParts } from './parts.ts';
 
+/** Host.lagMs averages about this many timers. */
+const LAG_SAMPLES = 8;
+
 /** Hands a timer that is due to the part of the engine that has set it. */
 export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void {
   const lateMs = nowMs - timer.dueMs;
+  const { host } = parts.context;
+  // Timers have a resolution of 1 ms, so that much lateness is no lag.
+  host.lagMs += (Math.max(0, lateMs - 1) - host.lagMs) / LAG_SAMPLES;
   parts.pauses.note(nowMs, lateMs);
   switch (timer.kind) {
     case TIMER.probeTick:

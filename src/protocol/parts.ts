@@ -105,7 +105,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   });
   const context: Context = {
     config,
-    host: { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY },
+    host: { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY, lagMs: 0 },
     kernels,
     members,
     self,

@@ -87,6 +87,7 @@ describe('the layer of coordinates', () => {
     let refused = 0;
     const port = {
       self: { name: 'here' },
+      host: { lagMs: 0 },
       members: () => [],
       random: () => 0.7,
       refuse: () => refused++,

@@ -246,6 +246,16 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     expect(resultOf(native)).toEqual(resultOf(filtering));
   });
 
+  it.each([
+    ['answers the pings of the ring successor', 0, true],
+    ['leaves the pings of other members to the engine', 12, false],
+  ])('with zones %s', async (_, members, isFinished) => {
+    const { native, twin, send, ping } = await setUp(KEY, '', members, { hasZones: true });
+    await send(twin.envelope.encode(ping(1), false));
+    expect(await send(twin.envelope.encode(ping(2), false))).toBe(isFinished);
+    expect(stateOf(native)).toEqual(stateOf(twin));
+  });
+
   it('draws the nonces of its acks from the source of the engine', async () => {
     const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
     for (let seqNo = 1; seqNo <= 4; seqNo++) await send(twin.envelope.encode(ping(seqNo), seqNo === 3));

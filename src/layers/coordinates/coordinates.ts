@@ -23,6 +23,12 @@ const SETTLING_TRIPS = 300;
  */
 const NEAR_SETTLING_TRIPS = 12;
 const NEAR_S = 0.002;
+/**
+ * On a busy host, a round trip of up to this many times the lag of timers is no sign of distance. Otherwise load would
+ * cause more probes. A timer waits for half a turn of the event loop, the ping and its ack for up to a whole one each,
+ * and a factor of two allows for turns of unequal length.
+ */
+const LAGS_PER_TRIP = 8;
 
 /** Another member's network coordinate, and our measurements of that member. */
 interface Place {
@@ -85,7 +91,7 @@ class Coordinates implements Layer {
   /** Created when the program first asks. */
   #fetcher: CoordinateFetcher | undefined;
   #trips = 0;
-  /** Members whose last round trips were all longer than NEAR_S. Kept only until our coordinate has settled. */
+  /** Members whose last round trips were all too long to be near. Kept only until our coordinate has settled. */
   readonly #far = new Set<string>();
 
   constructor(port: BuiltInPort) {
@@ -123,7 +129,7 @@ class Coordinates implements Layer {
       return;
     }
     if (++this.#trips >= SETTLING_TRIPS) this.#far.clear();
-    else if (Math.min(...lately) > NEAR_S) this.#far.add(name);
+    else if (Math.min(...lately) > NEAR_S + (LAGS_PER_TRIP * this.#port.host.lagMs) / 1000) this.#far.add(name);
     else this.#far.delete(name);
     this.#places.set(name, { coordinate, lately, isSerf: isPlain });
   }

@@ -97,7 +97,9 @@ class ZoneWatch implements Layer {
       return;
     }
     const others = this.#zones.others();
-    for (const [zone, { isLost }] of this.#links) {
+    for (const [zone, { isLost, linkEpoch }] of this.#links) {
+      // Only a relay measures links. Any other member remembers just their epochs, and needs no timer without one.
+      if (rank < 0 && linkEpoch === 0) this.#links.delete(zone);
       // Stop tracking zones that have no members left. Keep an unreachable (lost) zone, though, so that the program is
       // told when it returns. That exception ends above ZONE_LINKS_MAX zones, because any member can invent zones.
       const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;

@@ -61,7 +61,8 @@ export class Gate {
    * With `allowedCidrs`, joins are excluded. Other messages concern live members, whose addresses were checked already.
    *
    * With zones, only updates from a leader in our own zone qualify. The table cannot apply the zone rules, but such a
-   * leader has applied them already. Pings are excluded, because the engine must count the traffic between zones.
+   * leader has applied them already. The engine must count the traffic between zones, so the only pings that qualify
+   * are those of our successor, which is in our zone.
    */
   fastPathBits(leader: number): number {
     const { config, scope, self } = this.#context;
@@ -69,7 +70,8 @@ export class Gate {
     if (!hasFastPath || config.aliveFilter !== undefined || this.#masksPorts) return 0;
     const bits = this.#isPrivate ? FAST_PATH.all & ~FAST_PATH.joins : FAST_PATH.all;
     if (!scope.isPart) return bits;
-    return leader >= 0 && scope.isNear(leader) ? bits & (FAST_PATH.fromLeader | FAST_PATH.joins) : 0;
+    const updates = leader >= 0 && scope.isNear(leader) ? FAST_PATH.fromLeader | FAST_PATH.joins : 0;
+    return bits & (updates | FAST_PATH.successorPings);
   }
 
   /** True when packets and streams from this address are accepted (`allowedCidrs`). Refusals are counted. */

@@ -40,6 +40,8 @@ export class OwnerExpiry {
   readonly #absent = new Map<string, Absence>();
   /** Absent owners whose time of departure is not exact, and whose records have not expired yet. */
   readonly #unsure = new Set<string>();
+  /** Set it when an owner may have appeared, or may have lost the map, without a call of review(). */
+  needsReview = false;
 
   constructor(store: MapStore, ttlMs: number, port: OwnerExpiryPort) {
     this.#store = store;
@@ -49,8 +51,19 @@ export class OwnerExpiry {
 
   /** Call this when a peer's status has changed. `wasLive` is true when the peer was live before the change. */
   notePeer(nowMs: number, name: string, wasLive: boolean): void {
-    if (this.#absent.has(name) || (!this.#port.hasMap(name) && this.#store.isOwner(name)))
-      this.review(nowMs, name, wasLive);
+    const lacksMap = !this.#port.hasMap(name);
+    if (this.#absent.has(name) || (lacksMap && this.#store.isOwner(name))) this.review(nowMs, name, wasLive);
+    this.needsReview ||= lacksMap;
+  }
+
+  /**
+   * Reviews every owner, if necessary. Checking when a record arrives is not enough, because an exchange can tell us of
+   * an owner through its WriterVersion alone, without any record.
+   */
+  reviewAll(nowMs: number): void {
+    if (!this.needsReview) return;
+    this.needsReview = false;
+    for (const owner of this.#store.owners()) this.review(nowMs, owner);
   }
 
   /**
@@ -73,6 +86,7 @@ export class OwnerExpiry {
 
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
+    this.needsReview = true;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [owner, absence] of this.#absent) {
       if (!absence.isExpired && nowMs >= absence.sinceMs + this.#ttlMs) {

@@ -296,6 +296,7 @@ export class Replica {
   noteRestored(nowMs: number, latestMs: number): void {
     if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
     this.#lacked ??= new Set();
+    this.#owners.needsReview = true;
     this.#initialSync.reset();
     this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
   }
@@ -363,6 +364,7 @@ export class Replica {
         const wasPeer = this.#replicaPeers.noteRefusal(nowMs, from);
         this.#exchanges.noteRefusal(nowMs, from);
         if (!wasPeer) break;
+        this.#owners.needsReview = true;
         this.spreader.followZones();
         if (from === this.#next) this.repair(nowMs, '');
         break;
@@ -433,9 +435,7 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectedMs = nowMs;
-      // Regularly check for every owner whether its records should expire. Checking when a record arrives is not
-      // enough, because an exchange can tell us of an owner through its WriterVersion alone, without any record.
-      for (const owner of this.store.owners()) this.#owners.review(nowMs, owner);
+      this.#owners.reviewAll(nowMs);
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
@@ -559,6 +559,7 @@ export class Replica {
 
   #finished(nowMs: number, report: ExchangeReport): void {
     this.stats.entriesByExchange += report.stats.entriesApplied;
+    this.#owners.needsReview = true;
     if (report.needsFull) this.#wantsFull = true;
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;

@@ -79,8 +79,9 @@ export class Spreader {
   readonly #gossip: RecordRumors;
   readonly #hub: HubRoute;
   readonly #remoteZones = new Map<string, RecordRumors>();
-  /** The earliest times for the next direct send and the next gossip round. */
+  /** The earliest times for the next direct send, the next send to other zones, and the next gossip round. */
   #onceMs: number;
+  #remoteMs: number;
   #gossipMs: number;
   /** When we compare the map with the other zones. undefined means that the next tick has to plan the comparison. */
   #compareMs: number | undefined = Number.POSITIVE_INFINITY;
@@ -99,8 +100,10 @@ export class Spreader {
     this.#prng = prng;
     this.#port = port;
     // Delay the first send, because the other members drop messages from a member that has only just joined and that
-    // they do not know yet. The jitter keeps nodes that start together from sending together.
-    this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
+    // they do not know yet. The jitter keeps nodes that start together from sending together. The delay is
+    // so short that slice leaders can forward the first records together with the announcement that we have maps.
+    this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.05 + prng.unit() / 20));
+    this.#remoteMs = this.#onceMs;
     this.#gossipMs = this.#onceMs;
     this.#once = new RecordRumors(store);
     this.#gossip = new RecordRumors(store);
@@ -179,6 +182,7 @@ export class Spreader {
   /** Sends the waiting records without the usual pause, because the replica is about to end. */
   flush(nowMs: number): void {
     this.#onceMs = nowMs;
+    this.#remoteMs = nowMs;
     this.#gossipMs = nowMs;
     this.tick(nowMs);
   }
@@ -186,7 +190,9 @@ export class Spreader {
   /** When tick() is due. */
   get dueMs(): number {
     const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;
-    return Math.min(onceMs, this.#hasGossip() ? this.#gossipMs : onceMs, this.#compareMs ?? 0, this.#hub.dueMs);
+    const remoteMs = this.#hasRemote() ? this.#remoteMs : Number.POSITIVE_INFINITY;
+    const gossipMs = this.#gossip.waiting > 0 ? this.#gossipMs : Number.POSITIVE_INFINITY;
+    return Math.min(onceMs, remoteMs, gossipMs, this.#compareMs ?? 0, this.#hub.dueMs);
   }
 
   tick(nowMs: number): void {
@@ -203,10 +209,13 @@ export class Spreader {
       this.#onceMs = nowMs + gossipMs;
       this.#sendOnce(nowMs);
     }
-    if (nowMs < this.#gossipMs || !this.#hasGossip()) return;
+    if (nowMs >= this.#remoteMs && this.#hasRemote()) {
+      this.#remoteMs = nowMs + gossipMs;
+      for (const [zone, rumors] of this.#remoteZones)
+        if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
+    }
+    if (nowMs < this.#gossipMs || this.#gossip.waiting === 0) return;
     this.#gossipMs = nowMs + gossipMs;
-    for (const [zone, rumors] of this.#remoteZones)
-      if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
     if (this.#gossip.waiting > BURST_RECORDS && this.#gossip.shorten()) this.#port.overflowed();
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
   }
@@ -261,8 +270,7 @@ export class Spreader {
     );
   }
 
-  #hasGossip(): boolean {
-    if (this.#gossip.waiting > 0) return true;
+  #hasRemote(): boolean {
     for (const rumors of this.#remoteZones.values()) if (rumors.waiting > 0) return true;
     return false;
   }
