@@ -1,7 +1,7 @@
 // The files of an agent with every kind of state, written and read by any built checkout.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -47,12 +47,22 @@ export function writeAgent(root: string, folder: string): Promise<void> {
   });
 }
 
+/** The environment in which an agent starts a minute after the recorded TTL reports, which would otherwise expire. */
+function clockOfRecording(folder: string): object {
+  const file = join(folder, 'reports.json');
+  if (!existsSync(file)) return {};
+  const { reports } = JSON.parse(readFileSync(file, 'utf8')) as { reports: [check: string, atMs: number][] };
+  const shiftMs = Math.max(...reports.map(([, atMs]) => atMs)) + 60_000 - Date.now();
+  const preload = `const { now } = Date; Date.now = () => now() + ${shiftMs};`;
+  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preload)}` };
+}
+
 /** What an agent answers that has started with a copy of these files. */
 export async function readAgent(root: string, folder: string): Promise<object> {
   const copy = mkdtempSync(join(tmpdir(), 'hearsay-stored-'));
   cpSync(folder, copy, { recursive: true });
   try {
-    return await withAgent(root, copy, {}, async (ask) => {
+    return await withAgent(root, copy, clockOfRecording(copy), async (ask) => {
       const rows = async (path: string, fields: readonly string[]): Promise<string[]> => {
         const all = Object.values(JSON.parse(await ask('GET', path)) as Readonly<Record<string, Row>>);
         return all.map((row) => JSON.stringify(fields.map((field) => row[field]))).sort();
