@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { freePort } from '../../../scripts/programs.mjs';
-import { nextEvent, startNode } from '../../helpers/clusters.ts';
+import { nextEvent, startNode, untilMembers } from '../../helpers/clusters.ts';
 import { PATIENCE, Project, recipe, TOOLS } from './project.ts';
 
 const project = new Project();
@@ -79,6 +79,8 @@ describe('Next.js', { timeout: 600_000 }, () => {
     for (const args of [[NEXT, 'start'], [join(deployed, 'server.js')]]) {
       const { member, stop } = await serve(args, { NEXT_MANUAL_SIG_HANDLE: 'true' });
       const { name } = await member();
+      // The second process has the name of one that has left, so the witness lists it only after its refutation.
+      await untilMembers(witness, (members) => members.length === 2);
       expect(await Promise.all([nextEvent(witness, 'leave'), stop()])).toMatchObject([{ name }, 0]);
     }
     rmSync(join(deployed, 'node_modules/hearsay/prebuilds'), { recursive: true });
