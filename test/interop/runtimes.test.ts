@@ -14,7 +14,7 @@ test.each(['bun', 'deno'] as const)(
     const program = join(process.env['INTEROP_TOOLS'] as string, 'node_modules', '.bin', runtime);
     const env = { ...process.env, NO_COLOR: '1', DENO_NO_UPDATE_CHECK: '1' };
     const { stdout } = await promisify(execFile)(program, [...FLAGS[runtime], ...VITEST], { cwd: ROOT, env });
-    expect(stdout).toMatch(/Test Files +4 passed \(4\)/);
+    expect(stdout).toMatch(/Test Files +5 passed \(5\)/);
   },
   600_000,
 );
