@@ -30,6 +30,7 @@ check sim-swarm "--messages --seeds 1000"
 check sim-swarm "--soak --seeds 500"
 check sim-swarm "--starved --seeds 500"
 BASE=a49107c7 SEEDS=20 check sim-mixed
+check chaos "--only racks-return-apart"
 check test-all-nodes
 check interop "installs tools runtimes ecosystem flags restarts settled"
 check platforms

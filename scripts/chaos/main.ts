@@ -15,7 +15,7 @@ import { ACTORS } from './scenarios/actors.ts';
 import { ADDRESSES } from './scenarios/addresses.ts';
 import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
-import { DETECTOR } from './scenarios/detector.ts';
+import { DETECTOR, RACKS_APART } from './scenarios/detector.ts';
 import { LOAD } from './scenarios/load.ts';
 import { MISLEADING } from './scenarios/misleading.ts';
 import { SHARD_CONTENTS } from './scenarios/shard-contents.ts';
@@ -43,6 +43,7 @@ const FIXED: readonly Scenario[] = [
   ...ACTORS,
   ...TOPICS,
 ];
+const NAMED = [...FIXED, RACKS_APART];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;
@@ -52,8 +53,8 @@ const EVENTS_SHOWN = 12;
 
 function scenariosNamed(list: string): Scenario[] {
   return list.split(',').map((name) => {
-    const scenario = FIXED.find((fixed) => fixed.name === name);
-    if (!scenario) throw new InvalidArgumentError(`Expected some of ${FIXED.map((fixed) => fixed.name).join(', ')}.`);
+    const scenario = NAMED.find((fixed) => fixed.name === name);
+    if (!scenario) throw new InvalidArgumentError(`Expected some of ${NAMED.map((fixed) => fixed.name).join(', ')}.`);
     return scenario;
   });
 }
@@ -120,7 +121,9 @@ async function main(options: Options): Promise<number> {
 }
 
 const command = new Command('make chaos')
-  .description(`Without --only and --random: all fixed scenarios and ${RANDOM_DEFAULT} random schedules.`)
+  .description(
+    `Without --only and --random: all fixed scenarios but ${RACKS_APART.name}, and ${RANDOM_DEFAULT} random schedules.`,
+  )
   .option('--only <names>', 'these fixed scenarios, separated by commas', scenariosNamed)
   .option('--random <count>', 'this many random schedules', integer(1, 10_000))
   .option('--seed <number>', 'the seed of the workloads, and of the first random schedule', integer(0, 2 ** 31), 1)

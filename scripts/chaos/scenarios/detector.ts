@@ -6,22 +6,10 @@ import { PORT } from '../lan.ts';
 import type { Scope } from '../member.ts';
 import { eventsOf, form, type Scenario, within } from '../scenario.ts';
 
-/**
- * Members by host. Each host runs its members in one process, and the majority has a single host. Spread over several
- * processes, its code would never get hot enough to be optimized, and a cut would need more CPU time than two cores
- * have. The processes would then pause each other for so long that their members are rightly declared dead.
- */
-const RACKS = { a: 40, one: 1, five: 5, fourteen: 14 } as const;
+/** Members by host. Each host runs its members in one process. */
+type Racks = Readonly<Record<string, number>>;
+
 const MEMBERS = 60;
-/** The hosts that are cut off, and for how long each time, ms. Each set contains those before it. */
-const CUTS = [
-  [['one'], [3000]],
-  [['one', 'five'], [9000]],
-  [
-    ['one', 'five', 'fourteen'],
-    [1000, 1000, 4000],
-  ],
-] as const;
 const HEAL_MS = 5000;
 
 /** `losses` names the members that were declared dead, or whose instances were dropped. */
@@ -51,18 +39,29 @@ function watchRack({ rack }: RackScope): void {
   });
 }
 
-export const DETECTOR: readonly Scenario[] = [
-  {
-    name: 'racks-return',
+/** The hosts of `staying` are never cut off, and begin with `a`. Those of `last` take part in the last cut. */
+function racksReturn(scenario: string, staying: Racks, last: Racks): Scenario {
+  const racks = { ...staying, one: 1, five: 5, ...last };
+  /** The hosts that are cut off, and for how long each time, ms. Each set contains those before it. */
+  const cuts = [
+    [['one'], [3000]],
+    [['one', 'five'], [9000]],
+    [
+      ['one', 'five', ...Object.keys(last)],
+      [1000, 1000, 4000],
+    ],
+  ] as const;
+  return {
+    name: scenario,
     claim: 'of 60 members, the majority loses none of its own when others return, and all see all within 5 s',
     isExclusive: true,
     async play(run, testbed) {
-      const hosts = Object.keys(RACKS);
+      const hosts = Object.keys(racks);
       const onAll = <R>(step: (scope: RackScope) => R, some = hosts) =>
         Promise.all(some.map((host) => testbed.member(host).evaluate(step)));
       const isWhole = async (count: (scope: RackScope) => number[] | undefined): Promise<boolean> =>
         (await onAll(count)).flat().every((seen) => seen === MEMBERS);
-      for (const [name, size] of Object.entries(RACKS)) {
+      for (const [name, size] of Object.entries(racks)) {
         await run.start({ name, seeds: name === 'a' ? [] : ['a'] });
         await testbed.member(name).evaluate(startRack, size);
       }
@@ -70,7 +69,7 @@ export const DETECTOR: readonly Scenario[] = [
         isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.registry().instances('web').length)),
       );
       await onAll(watchRack);
-      for (const [cut, durations] of CUTS) {
+      for (const [cut, durations] of cuts) {
         for (const ms of durations) {
           await testbed.wait(1000);
           await testbed.setNetwork({ isCut: splitOff(...cut) });
@@ -90,7 +89,18 @@ export const DETECTOR: readonly Scenario[] = [
         );
       }
     },
-  },
+  };
+}
+
+/**
+ * With the majority on separate hosts, no process gets hot enough to be optimized, and a cut takes two whole cores. So
+ * this scenario needs a quiet machine, and runs only when it is named. Its hosts have similar sizes, because the kernel
+ * shares the cores by process.
+ */
+export const RACKS_APART = racksReturn('racks-return-apart', { a: 10, b: 10, c: 10, d: 10 }, { x: 7, y: 7 });
+
+export const DETECTOR: readonly Scenario[] = [
+  racksReturn('racks-return', { a: 40 }, { fourteen: 14 }),
   {
     name: 'throttled-host',
     claim: 'a host with 20 of 60 members and a fifth of a core recovers from a pause of 5 s, and stays up',
