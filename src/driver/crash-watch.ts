@@ -89,6 +89,7 @@ export class CrashWatch {
       this.#cancelTimer?.();
       if (isHeld) {
         this.#failingSinceMs = undefined;
+        engine.noteWatchOpened(isEndToEnd);
         connection.persist?.();
       } else {
         engine.stats.streamsRejected++;

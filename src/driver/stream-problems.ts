@@ -1,4 +1,4 @@
-import { STREAM_REFUSED } from '../protocol/base/types.ts';
+import { STREAM_REFUSED, STREAM_TIMED_OUT } from '../protocol/base/types.ts';
 import { REJECT, type RejectCode } from '../wire/constants.ts';
 
 /** Explains to operators why an exchange with another node failed. "It" in these texts is the other node. */
@@ -7,7 +7,6 @@ const BY_CODE: Readonly<Record<string, string>> = {
   ECONNRESET: 'it closed the connection',
   EHOSTUNREACH: 'there is no route to it',
   ENETUNREACH: 'there is no route to it',
-  ERR_STREAM_TIMEOUT: 'no answer in time; it may be down, or a firewall may block it',
 };
 
 export const NO_ANSWER = 'it closed the connection without an answer, as a node with another `label` does';
@@ -20,6 +19,7 @@ export function whyFailed(error: Error): string {
   const { code: outer = '' } = error as { readonly code?: string };
   const { code = outer } = (error.cause ?? {}) as { readonly code?: string };
   if (code === 'ECONNREFUSED') return STREAM_REFUSED;
+  if (code === 'ERR_STREAM_TIMEOUT') return STREAM_TIMED_OUT;
   const known = BY_CODE[code];
   return known ? `${known} (${code})` : error.message;
 }

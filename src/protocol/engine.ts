@@ -229,6 +229,11 @@ export class GossipEngine {
     this.#parts.watchTargets.onBlocked(nowMs, name);
   }
 
+  /** @internal The watch connection is established. `isEndToEnd` is true when both sides see the same endpoints. */
+  noteWatchOpened(isEndToEnd: boolean): void {
+    this.#parts.context.reachability.isEndToEnd = isEndToEnd;
+  }
+
   /** Reports that this member's operating system has closed the watch connection, and has refused a new one. */
   handleWatchRefused(nowMs: number, name: string): void {
     this.#advance(nowMs);

@@ -14,7 +14,7 @@ import { Self } from './base/self.ts';
 import { Sequences } from './base/sequences.ts';
 import { createStats } from './base/stats.ts';
 import { Timers } from './base/timers.ts';
-import { type GossipEvent, STREAM_REFUSED } from './base/types.ts';
+import type { GossipEvent } from './base/types.ts';
 import { Commands } from './commands.ts';
 import { AccusationChecks } from './detector/accusation-checks.ts';
 import { Accusations } from './detector/accusations.ts';
@@ -162,13 +162,16 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     context,
     outbox,
     sequences,
-    streamPing: (to, ping, seqNo, deadlineMs, report) =>
+    streamPing: (to, ping, seqNo, deadlineMs, report, onOpen) =>
       streams.start({
         to,
         expectsReply: true,
         deadlineMs,
-        message: () => ping,
-        finish: (_, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error === STREAM_REFUSED),
+        message: () => {
+          onOpen?.();
+          return ping;
+        },
+        finish: (_, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error),
       }),
   };
   const polls = new MajorityPolls(port);

@@ -13,7 +13,7 @@ export interface RegistryMember {
   readonly stalled: boolean;
   /** For a dead member: true when the end of its process was observed. */
   readonly crashed?: boolean;
-  /** For a dead member: true when the member that declared it dead could reach a majority. */
+  /** For a dead member: true when the member that declared it dead could reach a majority, or the dead one's host. */
   readonly isConfirmed?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */

@@ -103,7 +103,7 @@ export class MassLossGuard {
   noteDead(member: RegistryMember): void {
     const { name } = member;
     const nowMs = this.#port.clock.now();
-    // A crash, or a death that a majority has confirmed, cannot be caused by our own network. Treat it like a leave.
+    // A crash, or a confirmed death (protocol §12.5), cannot be caused by our own network. Treat it like a leave.
     if (member.crashed || member.isConfirmed) this.noteLeft(name);
     else if (this.#live.delete(name)) {
       this.#lost.set(name, { member, atMs: nowMs });

@@ -120,7 +120,7 @@ export const EVIDENCE = {
    * prober to try a connection too, and the prober's nack carries the result.
    */
   crashed: 16,
-  /** The accuser reached a majority of the cluster while it did not reach the member. */
+  /** The accuser reached a majority of the cluster, or the member's host, while it did not reach the member. */
   confirmed: 32,
 } as const;
 /**

@@ -11,3 +11,7 @@ it('a third of the members recover on a host with six times their idle CPU', LON
 it('a slow member is not kept busy with notices of its return', LONG, async () => {
   expect((await runStarvedTrial(10)).problem).toBeUndefined();
 });
+
+it('half of the members stay within their packet budget, although no poll gets a majority', LONG, async () => {
+  expect((await runStarvedTrial(50)).problem).toBeUndefined();
+});

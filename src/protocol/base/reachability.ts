@@ -21,6 +21,8 @@ const UNPROBED_MS_MIN = 8000;
  * others still probe us, UDP is blocked. If nobody probes us at all, our advertised address is wrong.
  */
 export class Reachability {
+  /** True when our last watch connection passed through no proxy or NAT (protocol §24.10). */
+  isEndToEnd = false;
   readonly #unprobedMs: number;
   readonly #timers: Timers;
   readonly #emit: (event: GossipEvent) => void;

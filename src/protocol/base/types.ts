@@ -14,7 +14,7 @@ export interface MemberInfo {
   /** True when the member is dead and the end of its process was observed. */
   readonly crashed?: boolean;
   /**
-   * @internal True when the member is dead, and its accuser could reach a majority of the cluster during the suspicion.
+   * @internal True when the member is dead, and its accuser has ruled out a partition (protocol §12.5).
    */
   readonly isConfirmed?: boolean;
   /**
@@ -151,6 +151,8 @@ export interface LinkMessage {
 
 /** The error for handleStreamFailure() when the other host has refused the connection. */
 export const STREAM_REFUSED = 'nobody listens there (ECONNREFUSED)';
+/** @internal The error for handleStreamFailure() when the deadline has passed. */
+export const STREAM_TIMED_OUT = 'no answer in time; it may be down, or a firewall may block it (ERR_STREAM_TIMEOUT)';
 
 /** The member to which the driver keeps a watch connection (protocol §24.10). */
 export interface WatchTarget {

@@ -2,7 +2,8 @@ import { PICK } from '../../kernels/contract.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
-import { Ping, type PingPort } from './ping.ts';
+import { HostProbe } from './host-probe.ts';
+import { Ping, type PingPort, type StreamReport } from './ping.ts';
 import { announcedPauseMs } from './policies.ts';
 import { indirectAckMs, isInFlight, REFUTED_MS, SIZE_KEPT_MS, voteLateMs } from './timing.ts';
 import { POLL, type StageOf } from './transitions.ts';
@@ -20,7 +21,18 @@ const POLLED_MAX = 64;
 const SPARE_PROBERS = 6;
 const ATTEMPTS = 3;
 
-type Probers = readonly number[];
+interface PollPlan {
+  readonly accused: number;
+  readonly hasCrashed: boolean;
+  readonly probers: readonly number[];
+  /** The cluster size of which the poll needs a majority. */
+  readonly size: number;
+  /** True to ask all probers at once, in search of a path to the accused. */
+  readonly isThorough: boolean;
+  /** True when too few members are alive for a majority, so that only a HostProbe can win the poll. */
+  readonly lacksVoters: boolean;
+  readonly probesHost: boolean;
+}
 
 /**
  * Starts majority polls. A won poll raises the evidence of a dead declaration to EVIDENCE.confirmed (protocol §12.5).
@@ -48,21 +60,25 @@ export class MajorityPolls {
   }
 
   /**
-   * Starts a poll about the accused. Returns undefined when too few members are alive to win it.
+   * Starts a poll about the accused. Returns undefined when it could not be won.
    *
    * If the accused has refuted an accusation lately and has not crashed, the poll always starts, and asks all probers
    * at once. Such a member may be reachable by only a few others, and an indirect ack from one of them shows that it is
    * alive. That search is left out when announced pauses explain the earlier accusation.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
-    const { kernels, members, unverified } = this.#port.context;
+    const { kernels, members, reachability, unverified } = this.#port.context;
     this.noteSize(nowMs);
     const picked = kernels.table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
     const hasRefuted = members.incarnation(accused) > 1 && nowMs - members.statusSinceMs(accused) < REFUTED_MS;
     const isThorough = !hasCrashed && hasRefuted && announcedPauseMs(this.#port.context, accused) === 0;
-    if (!isThorough && members.livingCount - 2 < this.#size >> 1) return undefined;
+    const size = this.#size;
+    const lacksVoters = !isThorough && members.livingCount - 2 < size >> 1;
+    // A proxy accepts connections during a partition too.
+    const probesHost = !hasCrashed && reachability.isEndToEnd;
+    if (lacksVoters && !probesHost) return undefined;
     const probers = [...pickedSlots(kernels.table, picked)];
-    return new MajorityPoll(this.#port, accused, hasCrashed, probers, this.#size, isThorough);
+    return new MajorityPoll(this.#port, { accused, hasCrashed, probers, size, isThorough, lacksVoters, probesHost });
   }
 }
 
@@ -72,16 +88,18 @@ export class MajorityPolls {
  * We ask other members (the probers) to ping the accused. Our own pings are not enough: a partition heals link by link,
  * so a prober may reach the accused before we can. If the accused is known to have crashed, the probers only have to
  * answer a ping from us.
+ *
+ * The poll is also won without a majority while a HostProbe proves that only the process is silent.
  */
 export class MajorityPoll {
   /** A prober that has received an ack from the accused. If there is one, the poll fails. */
   ackedBy: number | undefined;
+  /** Set it when the accused has been silent for too long for packet loss to be the cause. */
+  isLongSilence = false;
   #stage: StageOf<typeof POLL> = 'open';
   readonly #port: PingPort;
-  readonly #accused: number;
-  readonly #hasCrashed: boolean;
-  readonly #probers: Probers;
-  readonly #half: number;
+  readonly #plan: PollPlan;
+  #host: HostProbe | undefined;
   /**
    * The factor that makes failed members count as silent probers, although only live members can be polled. It is the
    * cluster's recent peak size divided by the number of live members. `#lead` multiplies the number of asked probers by
@@ -91,37 +109,43 @@ export class MajorityPoll {
   /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
-  readonly #isThorough: boolean;
   #attempts = 0;
   /** When the last prober answered. If answers are arriving late, send() sends nothing until `#awaitedMs`. */
   answeredMs = LONG_AGO_MS;
   #awaitedMs = LONG_AGO_MS;
   #ackEndMs: number | undefined;
 
-  constructor(
-    port: PingPort,
-    accused: number,
-    hasCrashed: boolean,
-    probers: Probers,
-    size: number,
-    isThorough: boolean,
-  ) {
-    this.#isThorough = isThorough;
+  constructor(port: PingPort, plan: PollPlan) {
     this.#port = port;
-    this.#accused = accused;
-    this.#hasCrashed = hasCrashed;
-    this.#probers = probers;
-    this.#half = size >> 1;
-    this.#weight = Math.max(1, size / port.context.members.livingCount);
+    this.#plan = plan;
+    this.#weight = Math.max(1, plan.size / port.context.members.livingCount);
     this.#count();
   }
 
   get isWon(): boolean {
-    return this.#stage === 'won';
+    return this.#stage === 'won' || (this.#stage === 'open' && this.#host?.isProven === true);
+  }
+
+  /** True when the accused's process is paused or starved, so that further packets would only wait in its socket. */
+  get isAccusedPaused(): boolean {
+    return this.isLongSilence && this.#host?.isConnected === true;
+  }
+
+  get #isOpen(): boolean {
+    return this.#stage === 'open' && !this.isWon;
   }
 
   get #lead(): number {
     return 2 * (this.#asked.length - this.#silent.size) - Math.round(this.#asked.length * this.#weight);
+  }
+
+  /**
+   * The number of further probers to ask. A HostProbe needs only a few votes. But after a short silence, each further
+   * prober is also a chance to reach a member that merely loses packets.
+   */
+  get #waveSize(): number {
+    const needsFew = this.#attempts === 1 && this.isAccusedPaused;
+    return SPARE_PROBERS + (needsFew ? 0 : LEAD - this.#lead);
   }
 
   /** How much longer a poll that is won stays open, in case a prober still forwards an ack of the accused, ms. */
@@ -134,12 +158,18 @@ export class MajorityPoll {
    * more than half of the cluster is live (`#weight` < 2).
    */
   get isUndecided(): boolean {
-    return this.#probers.length === POLLED_MAX && this.#weight < 2 && this.#stage === 'open';
+    return this.#plan.probers.length === POLLED_MAX && this.#weight < 2 && this.#isOpen;
   }
 
   /** True when no answer has come yet, or the answers come late. */
   get isLate(): boolean {
     return this.#silent.size === this.#asked.length || this.#awaitedMs > this.answeredMs;
+  }
+
+  /** Starts the HostProbe, whose ping also ends in `report`. Returns false if this poll has none. */
+  probeHost(report?: StreamReport): boolean {
+    if (this.#plan.probesHost) this.#host ??= new HostProbe(this.#port, this.#plan.accused, report);
+    return this.#plan.probesHost;
   }
 
   /**
@@ -150,13 +180,15 @@ export class MajorityPoll {
    */
   send(): void {
     const { config, members, scope, timers } = this.#port.context;
-    if (this.#stage !== 'open' || timers.nowMs < this.#awaitedMs) return;
+    if (!this.#isOpen || timers.nowMs < this.#awaitedMs) return;
+    this.probeHost();
+    if (this.#plan.lacksVoters && !this.#host?.isConnected) return;
     const asked = this.#asked.length;
     const isUnanswered = asked > 0 && asked === this.#silent.size;
-    if (!isUnanswered && this.#attempts++ >= (this.#isThorough ? 1 : ATTEMPTS)) return;
-    const more = this.#isThorough ? POLLED_MAX : isUnanswered ? 0 : LEAD - this.#lead + SPARE_PROBERS;
-    for (const prober of this.#probers.slice(asked, asked + more)) {
-      const ping: Ping = new Ping(this.#port, this.#hasCrashed ? prober : this.#accused, (isAck) =>
+    if (!isUnanswered && this.#attempts++ >= (this.#plan.isThorough ? 1 : ATTEMPTS)) return;
+    const more = this.#plan.isThorough ? POLLED_MAX : isUnanswered ? 0 : this.#waveSize;
+    for (const prober of this.#plan.probers.slice(asked, asked + more)) {
+      const ping: Ping = new Ping(this.#port, this.#plan.hasCrashed ? prober : this.#plan.accused, (isAck) =>
         this.#onVote(prober, isAck, ping.startMs),
       );
       this.#asked.push(ping);
@@ -165,16 +197,16 @@ export class MajorityPoll {
     for (const [prober, ping] of [...this.#silent].slice(0, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
       if (!members.hasAddress(prober) || (!scope.has(prober) && isInFlight(config, timers.nowMs - ping.startMs)))
         continue;
-      if (this.#hasCrashed) ping.sendAlone();
+      if (this.#plan.hasCrashed) ping.sendAlone();
       else ping.viaProber(prober, true);
     }
   }
 
   /** Sends the status of the accused to the probers that have answered. */
   announce(): void {
-    const answered = this.#probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
+    const answered = this.#plan.probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
     const batch = new UpdateBatch();
-    batch.addMember(this.#port.context.members, this.#accused);
+    batch.addMember(this.#port.context.members, this.#plan.accused);
     batch.send(this.#port.outbox, answered);
   }
 
@@ -183,7 +215,7 @@ export class MajorityPoll {
   }
 
   #count(): void {
-    const hasMajority = this.#asked.length - this.#silent.size >= this.#half || this.#lead >= LEAD;
+    const hasMajority = this.#asked.length - this.#silent.size >= this.#plan.size >> 1 || this.#lead >= LEAD;
     if (this.ackedBy !== undefined && this.#stage !== 'acked')
       this.#stage = POLL.transition(this.#stage, 'indirect ack');
     else if (hasMajority && this.#stage === 'open') this.#stage = POLL.transition(this.#stage, 'majority');
@@ -191,11 +223,12 @@ export class MajorityPoll {
 
   #onVote(prober: number, isAck: boolean, askedMs: number): void {
     const { config, timers } = this.#port.context;
-    if (isAck && !this.#hasCrashed) this.ackedBy = prober;
-    else this.#silent.delete(prober);
+    if (isAck && !this.#plan.hasCrashed) this.ackedBy = prober;
+    else if (this.#silent.delete(prober)) this.#host?.onVote(timers.nowMs - askedMs);
     this.#count();
     this.answeredMs = timers.nowMs;
     this.#awaitedMs = timers.nowMs + voteLateMs(config, timers.nowMs - askedMs);
-    if (2 * this.#silent.size < this.#asked.length) this.#ackEndMs ??= timers.nowMs + indirectAckMs(config);
+    if (2 * this.#silent.size < this.#asked.length || this.#host?.isProven)
+      this.#ackEndMs ??= timers.nowMs + indirectAckMs(config);
   }
 }

@@ -13,14 +13,22 @@ export const PING_BYTES_MAX = 1536;
 /** A scratch buffer that all engines of a thread share. It is valid only during one call. */
 const scratch = new Uint8Array(2 * PING_BYTES_MAX);
 
-/** Receives the outcome of a stream ping: whether the right ack came, and whether the connection was refused. */
-export type StreamReport = (ok: boolean, isRefused: boolean) => void;
+/** Receives the outcome of a stream ping: whether the right ack came, and otherwise why the stream failed. */
+export type StreamReport = (ok: boolean, error: string) => void;
 
 export interface PingPort {
   readonly context: Context;
   readonly outbox: Outbox;
   readonly sequences: Sequences;
-  streamPing(to: Address, ping: Uint8Array, seqNo: number, deadlineMs: number, report: StreamReport): void;
+  /** `onOpen` is called when the connection is established. That happens between two turns of the engine. */
+  streamPing(
+    to: Address,
+    ping: Uint8Array,
+    seqNo: number,
+    deadlineMs: number,
+    report: StreamReport,
+    onOpen?: () => void,
+  ): void;
 }
 
 /**
@@ -134,9 +142,9 @@ export class Ping<Port extends PingPort = PingPort> implements Waiting {
     outbox.commit(end, members.address(prober), SEND.piggyback | (outbox.flagsOf(prober) & SEND.extended));
   }
 
-  viaStream(deadlineMs: number, report: StreamReport): void {
+  viaStream(deadlineMs: number, report: StreamReport, onOpen?: () => void): void {
     const ping = scratch.slice(0, this.#encode(scratch, 0));
-    this.port.streamPing(this.port.context.members.address(this.slot), ping, this.seqNo, deadlineMs, report);
+    this.port.streamPing(this.port.context.members.address(this.slot), ping, this.seqNo, deadlineMs, report, onOpen);
   }
 
   /** Cancels the timers. Late answers are still delivered to this ping. */

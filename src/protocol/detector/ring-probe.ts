@@ -22,6 +22,7 @@ export const NACKS_NEEDED = 2;
 type Event = EventOf<typeof RING_PROBE>;
 
 interface Ring {
+  readonly successor: number;
   /** The indirect prober that last reached a member that we could not reach directly. The next probe asks it first. */
   readonly lastProber: number | undefined;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
@@ -42,6 +43,8 @@ export class RingProbe extends Ping<ProbeParts> {
   /** The part of the member's announced pauses for which this probe, or the one before it, has waited, ms. */
   #waitedMs: number;
   readonly #ring: Ring;
+  /** True when the member is not our successor, so that a failed round-robin probe has started this one. */
+  readonly #isSecondProbe: boolean;
   /**
    * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
    * Only probers with the fast profile are asked for a nack and counted, because the nacks of others would come too
@@ -58,6 +61,7 @@ export class RingProbe extends Ping<ProbeParts> {
     super(parts, slot);
     this.#waitedMs = waitedMs;
     this.#ring = ring;
+    this.#isSecondProbe = slot !== ring.successor;
     const { config, farthest, stats } = parts.context;
     const directMs = config.ringTimeoutMs + farthest.allowanceMs(slot);
     this.stepAt(this.startMs + directMs);
@@ -105,7 +109,7 @@ export class RingProbe extends Ping<ProbeParts> {
     if (this.#isDirect) this.#take('timeout');
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
-    this.send();
+    if (!this.#poll?.isAccusedPaused) this.send();
     // Ask other members to ping the member (the majority poll) only near the end of the stage. A member that is merely
     // busy usually answers us before then.
     if (this.endMs - nowMs <= confirmingMs(config) / 2) this.#poll?.send();
@@ -149,13 +153,11 @@ export class RingProbe extends Ping<ProbeParts> {
         break;
       case 'stream':
         this.#giveUpPackets();
+        this.#openPoll(nowMs, true);
         this.#askByStream(nowMs, () => this.#onStreamSilence());
         break;
       case 'suspect': {
-        // Hand the majority poll over to the suspicion. Clear `#poll` first, so that ending the probe does not close
-        // it.
-        const poll = this.#poll;
-        this.#poll = undefined;
+        const poll = this.#takePoll();
         this.#giveUpPackets();
         this.#accuse(nowMs, poll);
         break;
@@ -225,10 +227,22 @@ export class RingProbe extends Ping<ProbeParts> {
     }
   }
 
+  #openPoll(nowMs: number, isLongSilence: boolean): void {
+    this.#poll = this.port.polls.open(nowMs, this.slot);
+    if (this.#poll) this.#poll.isLongSilence = isLongSilence;
+  }
+
+  /** Hands the majority poll over to a suspicion, so that ending the probe does not close it. */
+  #takePoll(): MajorityPoll | undefined {
+    const poll = this.#poll;
+    this.#poll = undefined;
+    return poll;
+  }
+
   #confirm(nowMs: number): void {
     // Open the majority poll (see MajorityPoll) now, although only the suspicion that may follow needs its result. A
     // suspicion is so short that distant or busy members could not answer within it.
-    this.#poll = this.port.polls.open(nowMs, this.slot);
+    this.#openPoll(nowMs, this.#isSecondProbe || this.#waitedMs > 0);
     this.endAt(nowMs + confirmingMs(this.port.context.config));
     this.stepAt(nowMs);
     this.#wasConfirming = true;
@@ -280,23 +294,29 @@ export class RingProbe extends Ping<ProbeParts> {
   #askByStream(nowMs: number, onSilence?: () => void): void {
     const { config, farthest, reachability, stats, timers } = this.port.context;
     if (config.disableTcpPings) return;
-    this.viaStream(nowMs + streamPingMs(farthest.allowanceMs(this.slot)), (isAnswered) => {
+    const report = (isAnswered: boolean): void => {
       if (!this.isCurrent() || this.#isAcked) return;
-      if (!isAnswered) return onSilence?.();
+      if (!isAnswered) {
+        onSilence?.();
+        return;
+      }
       stats.probesAckedByStream++;
       reachability.onStreamAck();
       this.port.membership.onHeard(this.slot);
       if (this.port.investigations.get('ringProbe', this.slot) === this) this.#finish();
       this.#takeUnlessEnded('ack');
       this.#ring.onStreamAck(timers.nowMs, this);
-    });
+    };
+    if (!this.#poll?.probeHost(report)) this.viaStream(nowMs + streamPingMs(farthest.allowanceMs(this.slot)), report);
   }
 
   #onStreamSilence(): void {
     // The probe may have succeeded meanwhile, through a late ack to the TCP ping of the earlier stage `confirming`.
     if (this.stage !== 'stream') return;
     this.#take('silence');
-    this.#accuse(this.port.context.timers.nowMs, undefined);
+    // A corroborated suspicion sends the poll with its reminders.
+    if (this.#nacks < NACKS_NEEDED) this.#poll?.send();
+    this.#accuse(this.port.context.timers.nowMs, this.#takePoll());
   }
 
   #giveUpPackets(): void {

@@ -263,7 +263,9 @@ export class Suspicions implements SuspicionTimers {
     this.#direct.sendSuspect(running.slot, members.incarnation(running.slot), self.name);
     // Poll at every second reminder, because each attempt of the poll takes two reminder intervals.
     if (running.suspicion.reminders++ % 2 === 0) running.poll?.send();
-    this.#stepIn(nowMs, reminderMs(config, running.suspicion.reminders), running);
+    const isSettled = running.poll?.isAccusedPaused && running.poll.isWon;
+    const delayMs = isSettled ? config.probeTimeoutMs : reminderMs(config, running.suspicion.reminders);
+    this.#stepIn(nowMs, delayMs, running);
   }
 
   #stepIn(nowMs: number, delayMs: number, running: RunningSuspicion): void {

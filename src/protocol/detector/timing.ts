@@ -86,6 +86,9 @@ export const indirectAckMs = (config: Config): number => Math.ceil(0.4 * config.
  */
 export const isInFlight = (config: Config, ageMs: number): boolean => ageMs > 0 && ageMs < 2 * config.ringTimeoutMs;
 
+/** True when a vote that took `tookMs` shows that neither we nor the prober are overloaded. */
+export const isPromptVote = (config: Config, tookMs: number): boolean => tookMs < 2 * config.ringTimeoutMs;
+
 /** How long to wait for further votes after a vote that took `tookMs`. Zero or negative if that vote was on time. */
 export const voteLateMs = (config: Config, tookMs: number): number =>
   Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);

@@ -3,6 +3,7 @@ import { EVIDENCE, EXT } from '../../wire/constants.ts';
 import { encodeAck, encodeNack } from '../../wire/messages.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import { STREAM_REFUSED } from '../base/types.ts';
 import type { ProbeParts } from '../detector/parts.ts';
 import { PING_BYTES_MAX } from '../detector/ping.ts';
 import { indirectNackMs } from '../detector/policies.ts';
@@ -233,9 +234,9 @@ export class Responder {
     this.#connecting++;
     timers.cancel(probe.nackToken);
     probe.nackToken = 0;
-    this.#streamPing(probe.target, ping, probe.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
+    this.#streamPing(probe.target, ping, probe.seqNo, nowMs + config.probeTimeoutMs, (ok, error) => {
       this.#connecting--;
-      if (!ok) this.sendNack(probe.seqNo, isRefused ? EVIDENCE.crashed : 0);
+      if (!ok) this.sendNack(probe.seqNo, error === STREAM_REFUSED ? EVIDENCE.crashed : 0);
       else if (this.#probes.has(probe.seqNo)) this.forwardAck(probe);
     });
   }
