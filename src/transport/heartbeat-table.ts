@@ -284,17 +284,23 @@ export class HeartbeatTable {
    */
   tend(nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): boolean {
     const plannedMs = this.wakeMs;
-    let sendMs = NEVER;
+    const sendMs = this.sendDue(nowMs, send);
     let dueMs = NEVER;
-    for (let row = 0; row < this.shape.rows; row++) {
-      if ((this.#sendMs[row] as number) <= nowMs) this.#send(row, nowMs, send);
-      sendMs = Math.min(sendMs, this.#sendMs[row] as number);
-      dueMs = Math.min(dueMs, this.#dueMs[row] as number);
-    }
+    for (let row = 0; row < this.shape.rows; row++) dueMs = Math.min(dueMs, this.#dueMs[row] as number);
     this.#set(HEARTBEAT_HEADER.wakeMs, Math.max(Math.min(sendMs, dueMs), nowMs + this.shape.stepMs));
     const isAlarm = dueMs <= nowMs || nowMs - plannedMs >= LATE_MS;
     if (isAlarm) this.#set(HEARTBEAT_HEADER.alarmMs, Math.min(dueMs, plannedMs));
     return isAlarm;
+  }
+
+  /** @internal Only sends the heartbeats that are due. Returns when the next one is due. */
+  sendDue(nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): number {
+    let sendMs = NEVER;
+    for (let row = 0; row < this.shape.rows; row++) {
+      if ((this.#sendMs[row] as number) <= nowMs) this.#send(row, nowMs, send);
+      sendMs = Math.min(sendMs, this.#sendMs[row] as number);
+    }
+    return sendMs;
   }
 
   #send(row: number, nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): void {

@@ -7,9 +7,12 @@ import type { LeaseOffload } from './lease-offload.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
+import { ThreadHeartbeats } from './thread-heartbeats.ts';
 import type { StreamConnection, Transport, TransportHandlers, TransportStats } from './transport.ts';
 import { BatchedSocket, type FollowSeal } from './udp-batched.ts';
 import { DgramSocket } from './udp-dgram.ts';
+
+const threadHeartbeats = new ThreadHeartbeats(() => performance.now());
 
 /**
  * With port 0, we bind a free TCP port, and then try the same number for UDP. If that number is taken, we start over,
@@ -144,6 +147,7 @@ export class NetTransport implements Transport {
     heartbeats: Heartbeats,
     fastPath?: { readonly table: MemberTable; readonly followSeal: FollowSeal },
   ): void {
+    if (this.#packets && !this.#closing) threadHeartbeats.add(this.#packets, heartbeats);
     if (this.#packets instanceof BatchedSocket) {
       this.#packets.keepHeartbeats(heartbeats);
       if (fastPath) this.#packets.useFastPath(0, fastPath.table, fastPath.followSeal);
@@ -155,6 +159,7 @@ export class NetTransport implements Transport {
 
   flush(): void {
     this.#packets?.flush();
+    threadHeartbeats.sendOverdue();
   }
 
   connect(to: Address, timeoutMs: number): Promise<StreamConnection> {
@@ -180,6 +185,7 @@ export class NetTransport implements Transport {
 
   close(): Promise<void> {
     this.#stopHeartbeats?.();
+    if (this.#packets) threadHeartbeats.delete(this.#packets);
     this.#closing ??= Promise.all([this.#packets?.close(), this.#streams?.close()]).then(() => undefined);
     return this.#closing;
   }
