@@ -1,5 +1,6 @@
 import type { BuiltInKind, BuiltInPort } from '../protocol/built-in.ts';
 import type { Layer, MemberRef } from '../protocol/layer.ts';
+import { bytesEqual } from '../util/bytes.ts';
 import { MAPS_BIT } from '../wire/constants.ts';
 import { mapIdAt, NOTE } from '../wire/map-notes.ts';
 
@@ -42,6 +43,7 @@ export const maps: BuiltInKind<Maps> = {
 export class Maps implements Layer {
   readonly #port: BuiltInPort;
   #isOpen = false;
+  #lastForwarded: Uint8Array | undefined;
   /** The ids of the open maps. */
   readonly #ids = new Set<number>();
 
@@ -51,7 +53,7 @@ export class Maps implements Layer {
 
   receive(_: number, from: MemberRef, body: Uint8Array): void {
     if (body[0] === 0 && body[1] === NOTE.records) {
-      if (body[2] === 1) this.#port.sendOnSlices(undefined, withHops(body, 0));
+      if (body[2] === 1) this.#forward(withHops(body, 0));
       if (!this.#ids.has(mapIdAt(body, 3))) return;
     }
     if (this.#isOpen) this.#port.report(MESSAGE, from.name, body);
@@ -68,6 +70,13 @@ export class Maps implements Layer {
     } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
     else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, 1), command.bytes);
     else this.#send(command);
+  }
+
+  /** Another zone sends its records to two of our members, and a busy zone spreads both copies. One is enough. */
+  #forward(note: Uint8Array): void {
+    if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
+    this.#lastForwarded = note;
+    this.#port.sendOnSlices(undefined, note);
   }
 
   #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {

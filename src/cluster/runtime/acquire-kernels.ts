@@ -4,10 +4,10 @@ import type { RuntimeHello } from '../bridge/bridge.ts';
 import type { RuntimeSettings } from '../options.ts';
 
 /**
- * Codec and interners that all inline engines of this thread share, by backend. Names and profiles are stored
+ * The kernels that all inline engines of this thread share, by backend. Names and profiles are stored
  * only once for all of them. This makes it possible to run a whole cluster in one process.
  */
-const ofThread = new Map<string, Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles'>>();
+const ofThread = new Map<string, Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles' | 'sync'>>();
 
 /**
  * Initial capacity of a shared table, in members: about 200 KiB. It is chosen so that most clusters never outgrow it,
@@ -38,7 +38,7 @@ export function acquireKernels(
   const maxMembers = Math.min(membersMax, shared ? SHARED_MEMBERS : INLINE_MEMBERS);
   if (shared) return { kernels: chosen.createEngineKernels({ ...options, maxMembers }), backend };
   const kernels = chosen.createEngineKernels({ ...options, ...ofThread.get(chosen.name), maxMembers });
-  const { codec, stateCodec, names, profiles } = kernels;
-  ofThread.set(chosen.name, { codec, stateCodec, names, profiles });
+  const { codec, stateCodec, names, profiles, sync } = kernels;
+  ofThread.set(chosen.name, { codec, stateCodec, names, profiles, sync });
   return { kernels, backend };
 }

@@ -72,11 +72,9 @@ export class TwoHop {
     }
     this.#isWaiting = false;
     this.#isPaused = true;
-    const { stats } = this.#context;
     this.#tickAt(nowMs + Math.max(this.#pauseMs, busyPauseMs(lateMs)));
     this.#pauseMs = Math.min(2 * this.#pauseMs, isJoinRateHigh ? BURST_PAUSE_MAX_MS : PAUSE_MAX_MS);
-    for (const [audience, batch] of Object.entries(this.#batches))
-      if (!batch.isEmpty) stats.urgentPackets += batch.send(this.#outbox, this.#slotsOf(audience as Audience));
+    this.#sendBatches();
     this.#leaders.update();
     if (this.#leaders.isLeader) this.#catchUp(nowMs);
   }
@@ -136,11 +134,20 @@ export class TwoHop {
     return new CatchUp(this.#context, this.#outbox, nowMs);
   }
 
-  #slotsOf(audience: Audience): number[] {
-    if (audience === 'leaders') return this.#leaders.firstHop();
-    if (audience === 'replicas')
-      return this.#leaders.followers().filter((slot) => (this.#context.members.ext(slot) & EXT.state) !== 0);
+  /** A member that gets both updates and records gets them in one packet, and so handles them in one turn. */
+  #sendBatches(): void {
+    const { members, stats } = this.#context;
+    const { leaders, slice, replicas } = this.#batches;
+    if (leaders?.isEmpty === false) stats.urgentPackets += leaders.send(this.#outbox, this.#leaders.firstHop());
+    const hasRecords = replicas?.isEmpty === false;
+    const getsRecords = (slot: number): boolean => hasRecords && (members.ext(slot) & EXT.state) !== 0;
+    if (hasRecords) {
+      if (slice) replicas.prepend(slice);
+      stats.urgentPackets += replicas.send(this.#outbox, this.#leaders.followers().filter(getsRecords));
+    }
+    if (slice?.isEmpty !== false) return;
+    const others = this.#leaders.followers().filter((slot) => !getsRecords(slot));
     const next = this.#leaders.nextLeader();
-    return next < 0 ? this.#leaders.followers() : [...this.#leaders.followers(), next];
+    stats.urgentPackets += slice.send(this.#outbox, next < 0 ? others : [...others, next]);
   }
 }

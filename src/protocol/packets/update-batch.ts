@@ -30,6 +30,12 @@ export class UpdateBatch {
     return true;
   }
 
+  /** Puts the messages of `first` before ours. `first` keeps them too. */
+  prepend(first: UpdateBatch): void {
+    this.#parts.unshift(...first.#parts);
+    this.#bytes += first.#bytes;
+  }
+
   /** Adds an update that announces a member's status as our table has it. */
   addMember(members: TableView, slot: number): boolean {
     return this.add(update, 0, members.encodeUpdate(update, 0, slot));

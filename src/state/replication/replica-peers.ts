@@ -62,7 +62,7 @@ export class ReplicaPeers {
 
   /** The names of all these peers. The same array is returned until something changes. */
   get names(): readonly string[] {
-    this.#names ??= [this.near, ...this.remoteZones.values()].flatMap(({ names }) => names);
+    this.#names ??= this.near.names.concat(...Array.from(this.remoteZones.values(), ({ names }) => names));
     return this.#names;
   }
 

@@ -390,7 +390,9 @@ export class Replica {
     this.#applyInherited(nowMs);
     const peer = this.#exchanges.nextPeer;
     this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
+    const { writers } = this.store.log;
     this.#exchanges.work(nowMs);
+    this.#owners.needsReview ||= this.store.log.writers !== writers;
     this.spreader.arrival = undefined;
     const { checksum } = this;
     if (checksum !== this.#checksum) this.#routine.noteChange(nowMs);
@@ -559,7 +561,6 @@ export class Replica {
 
   #finished(nowMs: number, report: ExchangeReport): void {
     this.stats.entriesByExchange += report.stats.entriesApplied;
-    this.#owners.needsReview = true;
     if (report.needsFull) this.#wantsFull = true;
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
