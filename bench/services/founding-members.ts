@@ -1,6 +1,7 @@
 // One process of founding-sockets.ts: several full members, which do what the parent says. Each command is
 // answered when it holds at all of them.
-import { setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { measureMemory } from 'node:vm';
 import { Cluster, type Registry } from 'hearsay';
 
 interface Start {
@@ -13,7 +14,7 @@ interface Start {
 
 export type Command =
   | Start
-  | { readonly kind: 'report' }
+  | { readonly kind: 'report' | 'collect' }
   | { readonly kind: 'list'; readonly service: string; readonly instances: number };
 
 export interface Reply {
@@ -23,8 +24,8 @@ export interface Reply {
   readonly deaths: number;
   /** Since the start of the process. */
   readonly cpuMs: number;
-  /** Utilization of its event loop since the last report, 0 to 1. */
-  readonly utilization: number;
+  /** The number of cores that it has used since the last report. */
+  readonly cores: number;
 }
 
 const ZONES = ['rome', 'oslo', 'lima'];
@@ -41,7 +42,7 @@ const TIMERS_MS = {
 const registries: Registry[] = [];
 let address = '';
 let deaths = 0;
-let reported = performance.eventLoopUtilization();
+let reported = { cpuMs: 0, atMs: 0 };
 
 async function start({ index, service, slowdown, seed }: Start): Promise<void> {
   const cluster = await Cluster.start({
@@ -62,15 +63,22 @@ async function start({ index, service, slowdown, seed }: Start): Promise<void> {
 
 /** Looks only at the first member that lags, because making a list costs more than the work that is measured. */
 async function listed(service: string, instances: number): Promise<void> {
-  for (const registry of registries) while (registry.instances(service).length !== instances) await pause(POLL_MS);
+  for (const registry of registries) {
+    while (registry.instances(service).length !== instances) await pause(POLL_MS);
+    // Hundreds of long lists in one turn would block the event loop, and with it the inline engines.
+    if (instances > 1) await nextTurn();
+  }
 }
 
 process.on('message', async (command: Command) => {
   if (command.kind === 'start') await start(command);
   else if (command.kind === 'list') await listed(command.service, command.instances);
+  // Unlike gc(), this marks incrementally, so the members keep running.
+  else if (command.kind === 'collect') await measureMemory({ execution: 'eager' });
   const { user, system } = process.cpuUsage();
-  const { utilization } = performance.eventLoopUtilization(reported);
-  if (command.kind === 'report') reported = performance.eventLoopUtilization();
-  process.send?.({ address, deaths, cpuMs: (user + system) / 1000, utilization } satisfies Reply);
+  const [cpuMs, atMs] = [(user + system) / 1000, performance.now()];
+  const cores = (cpuMs - reported.cpuMs) / (atMs - reported.atMs);
+  if (command.kind === 'report') reported = { cpuMs, atMs };
+  process.send?.({ address, deaths, cpuMs, cores } satisfies Reply);
 });
 process.on('disconnect', () => process.exit());

@@ -15,11 +15,21 @@ import type { Command, Reply } from './founding-members.ts';
 const STEP_MS_MAX = 15 * 60_000;
 /** The last member runs for this long before it is frozen, so that its neighbours expect its heartbeats, ms. */
 const SETTLE_MS = 5000;
-/** No member starts while an event loop is busier than this, and how often that is checked, ms. */
-const UTILIZATION_MAX = 0.9;
-const REPORT_MS = 200;
-/** If an event loop stays that busy for this long, the machine cannot carry another member and the run ends, ms. */
+/** A join has caused all its work after this time, ms. */
+const JOIN_MS = 1000;
+/** No member starts while the cores are busier than this, and how often that is checked, ms. */
+const UTILIZATION_MAX = 0.7;
+const REPORT_MS = 150;
+/** If they stay that busy for this long, the machine cannot carry another member and the run ends, ms. */
 const BUSY_MS_MAX = 3 * 60_000;
+/**
+ * The members of a process share its heap. If V8 marks that heap while all of them handle a join, the process stalls for
+ * a second or more, and they are rightly declared dead. So the heaps are kept small, and are collected
+ * between two starts. The flags keep V8 from starting a collection at any other time.
+ */
+const MEMBERS_PER_PROCESS = 125;
+const STARTS_PER_COLLECTION = 120;
+const HEAP_FLAGS = ['--initial-old-space-size=4096', '--max-old-space-size=16384', '--no-memory-reducer'];
 
 const { instances, rate, slowdown, write } = new Program('make services')
   .requiredOption('--instances <count>', 'members, each with one instance', integer(10, 5000))
@@ -31,7 +41,7 @@ const { instances, rate, slowdown, write } = new Program('make services')
 
 function spawn(): ChildProcess {
   const child = fork(new URL('founding-members.ts', import.meta.url), {
-    execArgv: [...process.execArgv, '--max-old-space-size=16384', '--no-warnings'],
+    execArgv: [...process.execArgv, ...HEAP_FLAGS, '--no-warnings'],
   });
   child.once('exit', (code) => {
     if (code) throw new Error(`a process of members has ended with ${code}`);
@@ -59,32 +69,42 @@ function peakGb({ pid }: ChildProcess): number {
   return Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 2 ** 20;
 }
 
-const total = (replies: readonly Reply[], key: 'deaths' | 'cpuMs'): number =>
+const total = (replies: readonly Reply[], key: 'deaths' | 'cpuMs' | 'cores'): number =>
   replies.reduce((sum, reply) => sum + reply[key], 0);
 
-/** Waits until all processes have CPU time for another member. `members` is the number that are running. */
+/** Waits until the machine has CPU time for another member. `members` is the number that are running. */
 async function untilNotBusy(members: number): Promise<void> {
   const endMs = performance.now() + BUSY_MS_MAX;
+  await all(hosts, { kind: 'report' });
   for (;;) {
+    await pause(REPORT_MS);
     const reports = await all(hosts, { kind: 'report' });
-    if (reports.every(({ utilization }) => utilization <= UTILIZATION_MAX)) return;
+    if (total(reports, 'cores') <= UTILIZATION_MAX * availableParallelism()) return;
     if (performance.now() > endMs) {
       const deaths = total(reports, 'deaths');
       throw new Error(`${members} members leave no CPU time for another one; false dead declarations: ${deaths}`);
     }
-    await pause(REPORT_MS);
   }
 }
 
-const hosts = Array.from({ length: availableParallelism() }, spawn);
+async function collectGarbage(): Promise<void> {
+  await pause(JOIN_MS);
+  for (const host of hosts) await ask(host, { kind: 'collect' });
+}
+
+const hosts = Array.from(
+  { length: Math.max(availableParallelism(), Math.ceil(instances / MEMBERS_PER_PROCESS)) },
+  spawn,
+);
+await untilNotBusy(0);
 const { address: seed } = await ask(hosts[0] as ChildProcess, { kind: 'start', index: 0, service: 'web', slowdown });
 for (let index = 1; index < instances - 1; index++) {
   const host = hosts[index % hosts.length] as ChildProcess;
   const [{ cpuMs, deaths }] = await Promise.all([
-    ask(host, { kind: 'start', index, service: 'web', slowdown, seed }),
+    ask(host, { kind: 'start', index, service: 'web', slowdown, seed }).finally(() => untilNotBusy(index + 1)),
     pause(1000 / rate),
   ]);
-  await untilNotBusy(index + 1);
+  if (index % STARTS_PER_COLLECTION === 0) await collectGarbage();
   if (index % 50 === 0)
     console.error(
       `${index} members after ${Math.round(process.uptime())} s; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`,
@@ -93,6 +113,8 @@ for (let index = 1; index < instances - 1; index++) {
 const everyWeb = { kind: 'list', service: 'web', instances: instances - 1 } as const;
 const allListed = await timed('all list all', () => all(hosts, everyWeb));
 const formingSeconds = Math.round(total(await all(hosts, everyWeb), 'cpuMs') / 1000);
+
+await collectGarbage();
 
 // The last member has a process of its own, so that it can be frozen.
 const single = spawn();
