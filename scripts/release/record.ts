@@ -1,14 +1,14 @@
 // Records a released commit in test/released/: `make record-release COMMIT=...`. It builds the commit, lists
 // its public names, and lets it write a file of each stored format and read it again.
 import { deepStrictEqual } from 'node:assert';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildCommit, ROOT } from './build.ts';
 import { implementationsOf } from './implementations.ts';
 import { jsonFieldsOf } from './json-fields.ts';
 import { namesOf, promised } from './names.ts';
 import { readHandoff, readTables, writeHandoff, writeTables } from './stored-actors.ts';
-import { readAgent, writeAgent } from './stored-agent.ts';
+import { readAgent, writeAgent, writeMembers } from './stored-agent.ts';
 import { readMap, writeMap } from './stored-map.ts';
 import { PublicTypes } from './types.ts';
 
@@ -35,14 +35,21 @@ if (names.includes('command hearsay agent')) {
   await writeAgent(build, join(folder, 'agent'));
   write('agent.expected.json', JSON.stringify(await readAgent(build, join(folder, 'agent')), undefined, 1));
 }
-if (names.includes('entry hearsay/actors')) {
-  const [handoff, tables] = [join(folder, 'actors.handoff'), join(folder, 'actors.sql')];
+// Agents keep their members since the release that also added the reports.
+if (existsSync(join(folder, 'agent', 'reports.json'))) await writeMembers(build, join(folder, 'members.json'));
+for (const [kind, name] of [
+  ['actors', 'entry hearsay/actors'],
+  ['alarms', 'warning HEARSAY_ALARM_FAILED'],
+] as const) {
+  if (!names.includes(name)) continue;
+  const hasAlarms = kind === 'alarms';
+  const [handoff, tables] = [join(folder, `${kind}.handoff`), join(folder, `${kind}.sql`)];
   // `make record-release` installs `pg` there.
   const packages = join(ROOT, 'out', 'interop', 'postgres');
-  await writeHandoff(build, handoff);
-  await writeTables(build, tables, packages);
-  const states = await readHandoff(build, handoff);
-  deepStrictEqual(await readTables(build, tables, packages), states);
-  write('actors.expected.json', JSON.stringify(states, undefined, 1));
+  await writeHandoff(build, handoff, hasAlarms);
+  await writeTables(build, tables, packages, hasAlarms);
+  const states = await readHandoff(build, handoff, hasAlarms);
+  deepStrictEqual(await readTables(build, tables, packages, hasAlarms), states);
+  write(`${kind}.expected.json`, JSON.stringify(states, undefined, 1));
 }
 console.log(`recorded test/released/${commit}`);

@@ -10,6 +10,8 @@ import { startPostgres } from '../postgres.ts';
 
 /** Keys that each format has to escape or hash. The last actor is deleted again. */
 const KEYS = ['plain', '', 'köln 🙂', 'tab\tline\n"quote" \\ \0', '\ud83d', 'k'.repeat(1024), 'deleted'];
+/** The alarms are due from the year 2200 on, so none of them runs. */
+const ALARM_MS = Date.UTC(2200, 0);
 
 interface Note {
   writes: number;
@@ -18,16 +20,20 @@ interface Note {
 type Host = Pick<Hearsay.Cluster, 'shards' | 'self'>;
 type Notes = (host: Host, placement: { count: number; store?: Actors.ActorStore }) => ReturnType<typeof notesOf>;
 
-function notesOf({ actors }: typeof Actors, host: Host, placement: Parameters<Notes>[1]) {
+function notesOf({ actors }: typeof Actors, host: Host, placement: Parameters<Notes>[1], hasAlarms: boolean) {
   return actors(host, 'notes', {
     ...placement,
     timeoutMs: 60_000,
     init: (): Note => ({ writes: 0, value: null }),
+    ...(hasAlarms && { alarm: () => {} }),
     methods: {
       write(note, value: unknown) {
         Object.assign(note, { writes: note.writes + 1, value });
+        if (hasAlarms) this.setAlarm(ALARM_MS + note.writes);
       },
-      read: (note) => JSON.stringify(note),
+      read(note) {
+        return JSON.stringify(hasAlarms ? { ...note, alarm: this.getAlarm() } : note);
+      },
       remove() {
         this.delete();
       },
@@ -77,7 +83,7 @@ function intercepted(cluster: Hearsay.Cluster, change: (options: Callbacks) => P
   return { self: cluster.self, shards };
 }
 
-export function writeHandoff(root: string, file: string): Promise<void> {
+export function writeHandoff(root: string, file: string, hasAlarms = false): Promise<void> {
   return withMember(root, async (cluster, api) => {
     let pack = (): unknown => undefined;
     const host = intercepted(cluster, ({ gain, lose }) => ({
@@ -87,17 +93,17 @@ export function writeHandoff(root: string, file: string): Promise<void> {
         return shard;
       },
     }));
-    await write(notesOf(api, host, { count: 1 }));
+    await write(notesOf(api, host, { count: 1 }, hasAlarms));
     writeFileSync(file, (await pack()) as Uint8Array);
   });
 }
 
-export function readHandoff(root: string, file: string): Promise<unknown[]> {
+export function readHandoff(root: string, file: string, hasAlarms = false): Promise<unknown[]> {
   return withMember(root, (cluster, api) => {
     const host = intercepted(cluster, ({ gain }) => ({
       gain: (context) => gain({ ...context, state: readFileSync(file) }),
     }));
-    return read(notesOf(api, host, { count: 1 }));
+    return read(notesOf(api, host, { count: 1 }, hasAlarms));
   });
 }
 
@@ -105,6 +111,7 @@ export function readHandoff(root: string, file: string): Promise<unknown[]> {
 async function withTables<T>(
   root: string,
   packages: string,
+  hasAlarms: boolean,
   run: (url: string, notes: () => ReturnType<Notes>) => Promise<T>,
 ): Promise<T> {
   const server = await startPostgres();
@@ -112,7 +119,7 @@ async function withTables<T>(
   const pool = new Pool({ connectionString: server.url }).on('error', () => {});
   try {
     return await withMember(root, (cluster, api) =>
-      run(server.url, () => notesOf(api, cluster, { count: 4, store: api.postgresStore(pool) })),
+      run(server.url, () => notesOf(api, cluster, { count: 4, store: api.postgresStore(pool) }, hasAlarms)),
     );
   } finally {
     await pool.end();
@@ -120,8 +127,8 @@ async function withTables<T>(
   }
 }
 
-export function writeTables(root: string, file: string, packages: string): Promise<void> {
-  return withTables(root, packages, async (url, notes) => {
+export function writeTables(root: string, file: string, packages: string, hasAlarms = false): Promise<void> {
+  return withTables(root, packages, hasAlarms, async (url, notes) => {
     await write(notes());
     const dump = execFileSync('pg_dump', ['--no-owner', url], { encoding: 'utf8' });
     // Comments and settings name the server's version, and \restrict has a random key.
@@ -129,8 +136,8 @@ export function writeTables(root: string, file: string, packages: string): Promi
   });
 }
 
-export function readTables(root: string, file: string, packages: string): Promise<unknown[]> {
-  return withTables(root, packages, (url, notes) => {
+export function readTables(root: string, file: string, packages: string, hasAlarms = false): Promise<unknown[]> {
+  return withTables(root, packages, hasAlarms, (url, notes) => {
     execFileSync('psql', ['--quiet', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${file}`, url]);
     return read(notes());
   });

@@ -2,9 +2,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+import type * as Hearsay from '../../src/index.ts';
+import { freePort } from '../programs.mjs';
 import { manifestOf } from './names.ts';
 
 type Ask = (method: string, path: string, body?: string | Uint8Array) => Promise<string>;
@@ -47,6 +51,26 @@ export function writeAgent(root: string, folder: string): Promise<void> {
   });
 }
 
+/** Records the `members.json` of an agent that has met the member `web`. Only an agent with a fixed port keeps one. */
+export async function writeMembers(root: string, file: string): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'hearsay-stored-'));
+  const { Cluster } = createRequire(join(root, 'package.json'))('hearsay') as typeof Hearsay;
+  const web = await Cluster.start({ name: 'web', bind: '127.0.0.1:0', keys: KEYS, thread: 'inline' });
+  const bind = `127.0.0.1:${await freePort()}`;
+  const meet = async (): Promise<void> => {
+    await web.join([bind]);
+    while (!existsSync(join(folder, 'members.json'))) await pause(10, undefined, { signal });
+  };
+  const signal = AbortSignal.timeout(60_000);
+  try {
+    await withAgent(root, folder, { HEARSAY_KEYS: KEYS.join() }, meet, bind);
+    cpSync(join(folder, 'members.json'), file);
+  } finally {
+    await web.stop();
+    rmSync(folder, { recursive: true });
+  }
+}
+
 /** The environment in which an agent starts a minute after the recorded TTL reports, which would otherwise expire. */
 function clockOfRecording(folder: string): object {
   const file = join(folder, 'reports.json');
@@ -85,12 +109,13 @@ export async function withAgent<T>(
   folder: string,
   env: object,
   use: (ask: Ask, runtime: string) => Promise<T>,
+  bind = '127.0.0.1:0',
 ): Promise<T> {
   const runtime = mkdtempSync(join(tmpdir(), 'hearsay-run-'));
   const token = 'a-token-for-these-samples';
   writeFileSync(join(runtime, 'tokens'), token, { mode: 0o600 });
   const args = [
-    ...['agent', '--name', 'stored', '--alone', '--bind', '127.0.0.1:0', '--http', '127.0.0.1:0', '--dns', 'off'],
+    ...['agent', '--name', 'stored', '--alone', '--bind', bind, '--http', '127.0.0.1:0', '--dns', 'off'],
     ...['--log-format', 'text', '--data-dir', folder, '--keys-file', join(folder, 'keys.json')],
     ...['--http-tokens', join(runtime, 'tokens')],
   ];

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { freePort } from '../../scripts/programs.mjs';
 import { nextEvent, startNode } from '../helpers/clusters.ts';
+import { readText } from '../helpers/files.ts';
 import { Machine } from './machine.ts';
 
 let machine: Machine;
@@ -74,4 +75,16 @@ it('a damaged file of members is set aside, and one of a newer version stays', a
   }
   const files = readdirSync(folder).filter((name) => name.startsWith('members.json'));
   expect(files.map((name) => readFileSync(join(folder, name), 'utf8')).sort()).toEqual(texts);
+});
+
+// Guarantee release-2
+it('an agent returns to the members that release 0.4.0 has saved', async () => {
+  const folder = join(machine.runtime, 'data');
+  mkdirSync(folder);
+  const web = await startNode('web');
+  // The recorded port may be taken here.
+  const saved = readText('test/released/a49107c7/members.json').replace(/127\.0\.0\.1:\d+/, web.self.address);
+  writeFileSync(join(folder, 'members.json'), saved);
+  await start('--alone', '--data-dir', folder);
+  await expect.poll(() => web.member('first')?.status, { timeout: 60_000 }).toBe('alive');
 });

@@ -4,14 +4,25 @@ import { expect, test } from 'vitest';
 import { readTables } from '../../scripts/release/stored-actors.ts';
 import { ROOT, readText, repoPath } from '../helpers/files.ts';
 
-const tablesOf = (commit: string): string => repoPath(`test/released/${commit}/actors.sql`);
+const tablesOf = (kind: string, commit: string): string => repoPath(`test/released/${commit}/${kind}.sql`);
+const RECORDED = readdirSync(repoPath('test/released'))
+  .flatMap((commit) => [
+    ['actors', commit],
+    ['alarms', commit],
+  ])
+  .filter(([kind, commit]) => existsSync(tablesOf(kind, commit)));
 
 // Guarantee release-2
-test.each(readdirSync(repoPath('test/released')).filter((commit) => existsSync(tablesOf(commit))))(
-  'the tables of the actors of release %s open whole, and take further writes',
-  async (commit) => {
-    const states = await readTables(ROOT, tablesOf(commit), process.env['INTEROP_POSTGRES'] as string);
-    expect(states).toEqual(JSON.parse(readText(`test/released/${commit}/actors.expected.json`)));
+test.each(RECORDED)(
+  'the tables of the %s of release %s open whole, and take further writes',
+  async (kind, commit) => {
+    const states = await readTables(
+      ROOT,
+      tablesOf(kind, commit),
+      process.env['INTEROP_POSTGRES'] as string,
+      kind === 'alarms',
+    );
+    expect(states).toEqual(JSON.parse(readText(`test/released/${commit}/${kind}.expected.json`)));
   },
   300_000,
 );

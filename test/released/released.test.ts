@@ -65,9 +65,11 @@ describe.each(RELEASES)('release %s', (commit) => {
   });
 
   // Guarantee release-2. test/interop/postgres-released.test.ts opens its tables.
-  if (existsSync(pathOf('actors.handoff'))) {
-    it('the handoff of its actors opens whole', async () => {
-      expect(await readHandoff(ROOT, pathOf('actors.handoff'))).toEqual(JSON.parse(read('actors.expected.json')));
+  for (const kind of ['actors', 'alarms'].filter((one) => existsSync(pathOf(`${one}.handoff`)))) {
+    it(`the handoff of its ${kind} opens whole`, async () => {
+      expect(await readHandoff(ROOT, pathOf(`${kind}.handoff`), kind === 'alarms')).toEqual(
+        JSON.parse(read(`${kind}.expected.json`)),
+      );
     });
   }
 
