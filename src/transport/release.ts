@@ -1,8 +1,14 @@
 /** The minimum size of a chunk that is released, bytes. For shorter chunks the call costs more than it saves. */
 const RELEASED_BYTES_MIN = 16 * 1024;
+/**
+ * Long chunks are left to the garbage collector until they add up to this size, bytes. The first release in a thread
+ * makes V8 discard all optimized code that uses typed arrays, which an occasional long message does not justify.
+ */
+export const UNRELEASED_BYTES = 8 << 20;
 
 const IS_NODE = !process.versions['bun'] && !process.versions['deno'];
 
+let seenBytes = 0;
 let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;
 
 /**
@@ -15,6 +21,8 @@ let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;
  */
 export function release({ buffer, length }: Uint8Array): void {
   if (!IS_NODE || length < RELEASED_BYTES_MIN || length !== buffer.byteLength) return;
+  seenBytes += length;
+  if (seenBytes <= UNRELEASED_BYTES) return;
   if (!closedPort) {
     closedPort = new MessageChannel().port1;
     closedPort.close();

@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
-import { release } from '../../src/transport/release.ts';
+import { release, UNRELEASED_BYTES } from '../../src/transport/release.ts';
 
-it('frees a long chunk that owns its memory, and leaves short ones and views alone', () => {
+it('frees a long chunk that owns its memory, and leaves the first ones, short ones and views alone', () => {
+  const first = new Uint8Array(UNRELEASED_BYTES);
+  release(first);
+  expect(first).toHaveLength(UNRELEASED_BYTES);
   const long = new Uint8Array(65_536);
   const short = new Uint8Array(100);
   const shared = new Uint8Array(65_536);
