@@ -10,6 +10,8 @@ interface Start {
   readonly service: string;
   readonly slowdown: number;
   readonly seed?: string;
+  /** True for the only member of a process, whose engine gets a thread of its own, as it does by default. */
+  readonly isAlone?: boolean;
 }
 
 export type Command =
@@ -44,13 +46,13 @@ let address = '';
 let deaths = 0;
 let reported = { cpuMs: 0, atMs: 0 };
 
-async function start({ index, service, slowdown, seed }: Start): Promise<void> {
+async function start({ index, service, slowdown, seed, isAlone }: Start): Promise<void> {
   const cluster = await Cluster.start({
     name: `n${index}`,
     bind: '127.0.0.1:0',
     zone: ZONES[index % ZONES.length] as string,
     seeds: seed ? [seed] : [],
-    thread: 'inline',
+    ...(!isAlone && { thread: 'inline' }),
     ...(slowdown > 1 && {
       tuning: Object.fromEntries(Object.entries(TIMERS_MS).map(([name, ms]) => [name, ms * slowdown])),
     }),

@@ -120,7 +120,7 @@ await collectGarbage();
 const single = spawn();
 await ask(single, { kind: 'list', service: 'db', instances: 0 });
 const newListed = await timed('the new instance is listed', async () => {
-  await ask(single, { kind: 'start', index: instances - 1, service: 'db', slowdown, seed });
+  await ask(single, { kind: 'start', index: instances - 1, service: 'db', slowdown, seed, isAlone: true });
   await all(hosts, { kind: 'list', service: 'db', instances: 1 });
 });
 await pause(SETTLE_MS);
@@ -142,7 +142,7 @@ const lines = [
   `| a new member's instance is listed everywhere | ${newListed} |`,
   `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''} | ${gone} |`,
   '',
-  `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
+  `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. The last member has its own process and default options. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween('docs/performance.md', 'founding-sockets', lines);
