@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { release, UNRELEASED_BYTES } from '../../src/transport/release.ts';
+
+// A copy of the module, because other tests of this thread have used up its allowance.
+const { release, UNRELEASED_BYTES } = await import('../../src/transport/release.ts?copy');
 
 it('frees a long chunk that owns its memory, and leaves the first ones, short ones and views alone', () => {
   const first = new Uint8Array(UNRELEASED_BYTES);
