@@ -231,8 +231,8 @@ export const BUGS = [
     name: 'ignored-veto',
     what: 'an ack that a prober forwards does not count',
     file: 'src/protocol/detector/majority-poll.ts',
-    from: 'if (isAck && !this.#hasCrashed) this.ackedBy = prober;',
-    to: 'if (isAck && !this.#hasCrashed) return;',
+    from: 'if (isAck && !this.#plan.hasCrashed) this.ackedBy = prober;',
+    to: 'if (isAck && !this.#plan.hasCrashed) return;',
     trial: 'detector',
   },
   {
