@@ -4,8 +4,7 @@ import { causeOf } from '../membership/cause.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import type { ProbeParts } from './parts.ts';
-import { Ping } from './ping.ts';
-import { NACKS_NEEDED } from './ring-probe.ts';
+import { NACKS_NEEDED, Ping } from './ping.ts';
 import { crashStepMs } from './timing.ts';
 import { CRASH_PROBE, type EventOf, type StageOf } from './transitions.ts';
 

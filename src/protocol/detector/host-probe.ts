@@ -1,9 +1,6 @@
 import { STREAM_TIMED_OUT } from '../base/types.ts';
-import { Ping, type PingPort, type StreamReport } from './ping.ts';
+import { NACKS_NEEDED, Ping, type PingPort, type StreamReport } from './ping.ts';
 import { isPromptVote, streamPingMs } from './timing.ts';
-
-/** The number of other members that must find the process silent after its host has accepted our connection. */
-const VOTES_NEEDED = 2;
 
 /**
  * Tells a paused or starved process from an unreachable one (protocol §12.5). Its operating system still accepts a
@@ -35,7 +32,7 @@ export class HostProbe {
   }
 
   get isProven(): boolean {
-    return this.isConnected && this.#votes >= VOTES_NEEDED;
+    return this.isConnected && this.#votes >= NACKS_NEEDED;
   }
 
   /** Counts a prober's nack, unless it is late: we may then be the slow one, with the member's answer still unread. */

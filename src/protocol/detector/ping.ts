@@ -8,6 +8,9 @@ import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 
+/** The number of other members that must confirm that a member is silent, or that its host refuses connections. */
+export const NACKS_NEEDED = 2;
+
 /** Maximum number of bytes of a ping or indirect ping: two names of 512 bytes and the rest. */
 export const PING_BYTES_MAX = 1536;
 /** A scratch buffer that all engines of a thread share. It is valid only during one call. */

@@ -3,7 +3,7 @@ import { EXT } from '../../wire/constants.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
-import { Ping } from './ping.ts';
+import { NACKS_NEEDED, Ping } from './ping.ts';
 import { announcedPauseMs } from './policies.ts';
 import {
   confirmingMs,
@@ -15,9 +15,6 @@ import {
   streamPingMs,
 } from './timing.ts';
 import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
-
-/** The number of other members that must confirm that a member is silent, or that its host refuses connections. */
-export const NACKS_NEEDED = 2;
 
 type Event = EventOf<typeof RING_PROBE>;
 
