@@ -20,6 +20,8 @@ export interface HeartbeatOffload {
    * the previous schedule continues.
    */
   send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void;
+  /** When the next packet will be sent; Infinity if none will. */
+  readonly nextMs?: number;
   /** Sends no more packets. */
   rest(): void;
   /**

@@ -113,6 +113,9 @@ export class HeartbeatTable {
       heartbeatTable.#set(this.#at + ROW.everyMs, everyMs);
       if (firstMs !== undefined) heartbeatTable.#plan(heartbeatTable.#sendMs, this.#row, firstMs);
     }
+    get nextMs(): number {
+      return this.#heartbeatTable.#sendMs[this.#row] as number;
+    }
     rest(): void {
       this.#heartbeatTable.#sendMs[this.#row] = NEVER;
     }

@@ -1,7 +1,8 @@
 // @module-tag slow
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/detector/accusation-checks.ts';
+import { RingRepair } from '../../src/protocol/fast/ring-repair.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
@@ -129,6 +130,19 @@ describe('repair', () => {
     const idle = sentIn(16_000);
     sim.crash('n7');
     expect(sentIn(16_000) - idle).toBeLessThan(4);
+    expect(sim.isConverged()).toBe(true);
+  });
+
+  it('the changes between two heartbeats share a timer', () => {
+    const sim = cluster(20);
+    const ticks = vi.spyOn(RingRepair.prototype, 'tick');
+    onTestFinished(() => ticks.mockRestore());
+    const changes = 50;
+    for (let i = 0; i < changes; i++) {
+      sim.act(`n${i % 20}`, (engine, nowMs) => engine.setMeta(nowMs, Uint8Array.of(i)));
+      sim.run(60);
+    }
+    expect(ticks.mock.calls.length / sim.up.length).toBeLessThan(changes / 2);
     expect(sim.isConverged()).toBe(true);
   });
 

@@ -152,7 +152,19 @@ export class RingRepair {
     this.#changedMs = nowMs;
     if (this.#hasChanged || !this.#context.self.isFast) return;
     this.#hasChanged = true;
-    this.#tickAt(nowMs + SETTLE_MS);
+    this.#tickAt(this.#refreshMs(nowMs + SETTLE_MS));
+  }
+
+  /**
+   * When to put new digests into our heartbeat: shortly before the next one is sent, so that all changes until then share
+   * one timer. A new successor is awaited without that delay.
+   */
+  #refreshMs(earliestMs: number): number {
+    const { heartbeats, knowsNeighbours, successor } = this.#parts.ring;
+    const nextMs = heartbeats.offload?.nextMs ?? Number.POSITIVE_INFINITY;
+    if (!Number.isFinite(nextMs) || !knowsNeighbours || this.#peer !== successor) return earliestMs;
+    const sendMs = nextMs < earliestMs ? nextMs + this.#context.config.ringIntervalMs : nextMs;
+    return Math.max(earliestMs, Math.floor(sendMs) - SETTLE_MS);
   }
 
   /**

@@ -53,7 +53,7 @@ export class OwnerExpiry {
   notePeer(nowMs: number, name: string, wasLive: boolean): void {
     const lacksMap = !this.#port.hasMap(name);
     if (this.#absent.has(name) || (lacksMap && this.#store.isOwner(name))) this.review(nowMs, name, wasLive);
-    this.needsReview ||= lacksMap;
+    else this.needsReview ||= lacksMap;
   }
 
   /**
