@@ -17,12 +17,15 @@ interface Start {
 export type Command =
   | Start
   | { readonly kind: 'report' | 'collect' }
+  /** Names the member that the parent is freezing. This command has no answer. */
+  | { readonly kind: 'frozen'; readonly index: number }
+  | { readonly kind: 'watch'; readonly service: string }
   | { readonly kind: 'list'; readonly service: string; readonly instances: number };
 
 export interface Reply {
   /** The address of its first member. */
   readonly address: string;
-  /** How often its members have declared another one dead. */
+  /** How often its members have declared a running one dead. */
   readonly deaths: number;
   /** Since the start of the process. */
   readonly cpuMs: number;
@@ -42,6 +45,7 @@ const TIMERS_MS = {
 };
 
 const registries: Registry[] = [];
+const frozen = new Set<string>();
 let address = '';
 let deaths = 0;
 let reported = { cpuMs: 0, atMs: 0 };
@@ -58,7 +62,9 @@ async function start({ index, service, slowdown, seed, isAlone }: Start): Promis
     }),
   });
   address ||= cluster.self.address;
-  cluster.on('dead', () => deaths++);
+  cluster.on('dead', ({ name }) => {
+    if (!frozen.has(name)) deaths++;
+  });
   registries.push(cluster.registry());
   await cluster.registry().register({ name: service, port: cluster.self.port });
 }
@@ -72,9 +78,16 @@ async function listed(service: string, instances: number): Promise<void> {
   }
 }
 
+/** Waits until a watcher of the service is told that it has no instance left. */
+async function emptied(registry: Registry, service: string): Promise<void> {
+  for await (const { all } of registry.watch(service)) if (all.length === 0) return;
+}
+
 process.on('message', async (command: Command) => {
+  if (command.kind === 'frozen') return void frozen.add(`n${command.index}`);
   if (command.kind === 'start') await start(command);
   else if (command.kind === 'list') await listed(command.service, command.instances);
+  else if (command.kind === 'watch') await Promise.all(registries.map((each) => emptied(each, command.service)));
   // Unlike gc(), this marks incrementally, so the members keep running.
   else if (command.kind === 'collect') await measureMemory({ execution: 'eager' });
   const { user, system } = process.cpuUsage();

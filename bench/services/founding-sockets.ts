@@ -8,6 +8,7 @@ import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Option, Command as Program } from 'commander';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { quantile } from '../../src/bench/quantile.ts';
 import { integer } from '../../src/cli/options.ts';
 import type { Command, Reply } from './founding-members.ts';
 
@@ -15,6 +16,8 @@ import type { Command, Reply } from './founding-members.ts';
 const STEP_MS_MAX = 15 * 60_000;
 /** The last member runs for this long before it is frozen, so that its neighbours expect its heartbeats, ms. */
 const SETTLE_MS = 5000;
+/** The detection time depends on the phase of the heartbeats, so this many members are frozen, one after the other. */
+const ROUNDS = 5;
 /** A join has caused all its work after this time, ms. */
 const JOIN_MS = 1000;
 /** No member starts while the cores are busier than this, and how often that is checked, ms. */
@@ -57,12 +60,16 @@ async function ask(child: ChildProcess, command: Command): Promise<Reply> {
 const all = (children: readonly ChildProcess[], command: Command): Promise<Reply[]> =>
   Promise.all(children.map((child) => ask(child, command)));
 
-async function timed(name: string, step: () => Promise<unknown>): Promise<string> {
+async function timed(name: string, step: () => Promise<unknown>): Promise<number> {
   const fromMs = performance.now();
   await step();
-  console.error(`${name} after ${Math.round(process.uptime())} s`);
-  return `${Math.round(performance.now() - fromMs).toLocaleString('en')} ms`;
+  const tookMs = Math.round(performance.now() - fromMs);
+  console.error(`${name} after ${tookMs} ms`);
+  return tookMs;
 }
+
+const medianAndWorst = (times: readonly number[]): string =>
+  `${[0.5, 1].map((share) => quantile(times, share).toLocaleString('en')).join(' / ')} ms`;
 
 /** The most memory that a process has had, GB. */
 function peakGb({ pid }: ChildProcess): number {
@@ -116,19 +123,30 @@ const formingSeconds = Math.round(total(await all(hosts, everyWeb), 'cpuMs') / 1
 
 await collectGarbage();
 
-// The last member has a process of its own, so that it can be frozen.
-const single = spawn();
-await ask(single, { kind: 'list', service: 'db', instances: 0 });
-const newListed = await timed('the new instance is listed', async () => {
-  await ask(single, { kind: 'start', index: instances - 1, service: 'db', slowdown, seed, isAlone: true });
-  await all(hosts, { kind: 'list', service: 'db', instances: 1 });
-});
-await pause(SETTLE_MS);
-const falseDeaths = total(await all([single, ...hosts], everyWeb), 'deaths');
-const gone = await timed('the frozen instance is gone', () => {
-  single.kill('SIGSTOP');
-  return all(hosts, { kind: 'list', service: 'db', instances: 0 });
-}).finally(() => single.kill('SIGKILL'));
+const listedMs: number[] = [];
+const goneMs: number[] = [];
+let falseDeaths = 0;
+for (let round = 0; round < ROUNDS; round++) {
+  // The last member has a process of its own, so that it can be frozen.
+  const [single, index] = [spawn(), instances - 1 + round];
+  await ask(single, { kind: 'list', service: 'db', instances: 0 });
+  await untilNotBusy(instances - 1);
+  const join = async (): Promise<void> => {
+    await ask(single, { kind: 'start', index, service: 'db', slowdown, seed, isAlone: true });
+    await all(hosts, { kind: 'list', service: 'db', instances: 1 });
+  };
+  listedMs.push(await timed('the new instance is listed', join));
+  const emptied = all(hosts, { kind: 'watch', service: 'db' });
+  await pause(SETTLE_MS);
+  falseDeaths += (await ask(single, everyWeb)).deaths;
+  const freeze = (): Promise<unknown> => {
+    single.kill('SIGSTOP');
+    for (const host of hosts) host.send({ kind: 'frozen', index } satisfies Command);
+    return emptied;
+  };
+  goneMs.push(await timed('the frozen instance is gone', freeze).finally(() => single.kill('SIGKILL')));
+}
+falseDeaths += total(await all(hosts, everyWeb), 'deaths');
 const memory =
   process.platform === 'linux' ? `, with ${hosts.reduce((sum, host) => sum + peakGb(host), 0).toFixed(1)} GB` : '';
 for (const host of hosts) host.disconnect();
@@ -138,9 +156,9 @@ const lines = [
   `| ${instances} members on sockets in three zones, one instance each | time |`,
   '|---|---:|',
   `| CPU time to form the cluster, with up to ${rate} starts per second | ${formingSeconds} s |`,
-  `| from the last start until all list all | ${allListed} |`,
-  `| a new member's instance is listed everywhere | ${newListed} |`,
-  `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''} | ${gone} |`,
+  `| from the last start until all list all | ${allListed.toLocaleString('en')} ms |`,
+  `| a new member's instance is listed everywhere, median / worst of ${ROUNDS} | ${medianAndWorst(listedMs)} |`,
+  `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''}, median / worst of ${ROUNDS} | ${medianAndWorst(goneMs)} |`,
   '',
   `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. The last member has its own process and default options. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
 ];
