@@ -11,7 +11,9 @@ if ! command -v redis-server >/dev/null || ! command -v nats-server >/dev/null; 
 fi
 
 mkdir -p out
-passed="out/release-check-$({ git rev-parse HEAD && git diff HEAD; } | git hash-object --stdin)"
+# The manual is left out, because the benchmarks write their figures into it. .ci/run checks it.
+code=(. ':!docs' ':!*.md')
+passed="out/release-check-$({ git ls-files --stage -- "${code[@]}" && git diff -- "${code[@]}"; } | git hash-object --stdin)"
 failed=()
 # check TARGET [ARGS]
 check() {
