@@ -1,6 +1,5 @@
 // Finds the entries of the reference that have no description. TypeDoc's own validation would also demand one
 // for each field of an inline type, which the entry with that type describes.
-import { readFileSync } from 'node:fs';
 
 /** The part of TypeDoc's Reflection that is used here. Its own types are only installed below out/. */
 export interface Entry {
@@ -12,13 +11,6 @@ export interface Entry {
   comment?: { hasVisibleComponent(): boolean };
   getAllSignatures(): Entry[];
   getFullName(): string;
-}
-
-/** The comments in the table TUNING by name. The mapped type TuningValues does not carry them to EngineConfig. */
-export function tuningDescriptions(): Map<string, string> {
-  const source = readFileSync('src/protocol/base/tuning.ts', 'utf8');
-  const fields = source.matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\s*(\w+): \{ default/gs);
-  return new Map([...fields].map(([, text = '', name = '']) => [name, text.replace(/\s*\n\s*\*?\s*/g, ' ').trim()]));
 }
 
 function isDescribed(entry: Entry): boolean {

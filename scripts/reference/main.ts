@@ -4,8 +4,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { TUNING } from '../../src/protocol/base/tuning.ts';
 import { withReadableAnchors } from './anchors.ts';
-import { bareEntries, tuningDescriptions } from './descriptions.ts';
+import { bareEntries } from './descriptions.ts';
 import { readExamples } from './examples.ts';
 import { hideInternals, type Reflection } from './internals.ts';
 import { isUndocumented, OPAQUE_SECTION, type TypeReference } from './named-types.ts';
@@ -69,18 +70,17 @@ const options = {
   ...Object.fromEntries(tables.map((table) => [`${table}Format`, 'table'])),
   tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
 };
-const { Application, Comment, CommentTag, makeRecursiveVisitor } = await import(
+const { Application, CommentTag, makeRecursiveVisitor } = await import(
   pathToFileURL(join(TOOLS, 'node_modules/typedoc/dist/index.js')).href
 );
 const app = await Application.bootstrapWithPlugins(options);
 const project = await app.convert();
 if (!project) process.exit(1);
-const tuning = tuningDescriptions();
-for (const entry of bareEntries(project)) {
-  const text = entry.parent?.name === 'EngineConfig' && tuning.get(entry.name);
-  if (text) entry.comment = new Comment([{ kind: 'text', text }]);
-  else app.logger.error(`${entry.getFullName()} has no description: add a doc comment, or @internal`);
-}
+const engineConfig = project.getChildByName(['options', 'EngineConfig']);
+for (const name of Object.keys(TUNING)) project.removeReflection(engineConfig.getChildByName(name));
+engineConfig.comment.summary.push({ kind: 'text', text: ' It also has all values of [tuning](../tuning.md).' });
+for (const entry of bareEntries(project))
+  app.logger.error(`${entry.getFullName()} has no description: add a doc comment, or @internal`);
 for (const reflection of Object.values<Reflection>(project.reflections)) {
   hideInternals(reflection);
   const reference = (type: TypeReference): void => {
