@@ -92,9 +92,10 @@ async function growth(cluster: Cluster): Promise<string> {
   const full = heapMegabytes();
   const [few = 0, many = 0] = await compare([increments(small), 100_000], [increments(large), 1_000_000]);
   await sleep(1.3 * IDLE_MS);
+  const comparison = many >= few ? 'no longer than' : `${(few / many).toFixed(1)} times as long as`;
   return (
-    `Without a store, a call to a random key takes ${(1e6 / few).toFixed(1)} µs among 100,000 actors, and ` +
-    `${(1e6 / many).toFixed(1)} µs among 1,000,000. With both sets the heap grows from ${count(empty)} to ` +
+    `Without a store, a call to a random key takes ${count(1e6 / many)} µs among 1,000,000 actors, which is ` +
+    `${comparison} among 100,000. With both sets the heap grows from ${count(empty)} to ` +
     `${count(full)} MB, and is ${count(heapMegabytes())} MB after \`idleMs\`.`
   );
 }

@@ -220,7 +220,7 @@ async function main(): Promise<void> {
       `| until calls work again, after ${SWITCHOVER_MS / 1000} s on a read-only server | ${count(switchoverMs)} ms |`,
       `| lateness when the host gets \`kill -9\` | ${count(crashMs)} ms |`,
       `| lateness when the host falls silent | ${count(silenceMs)} ms |`,
-      `| growth of the heap with ${count(PENDING)} pending, none due within an hour | ${heapMb.toFixed(1)} MB |`,
+      `| growth of the heap with ${count(PENDING)} pending, none due within an hour | ${heapMb > 0 ? `${heapMb.toFixed(1)} MB` : 'none'} |`,
       `| queries per second of that idle host | ${queries.toFixed(1)} |`,
       '',
       `Each actor is loaded for its alarm. The burst is the median of ${ROUNDS} rounds, and each failure the worst. ${methodLine('make alarms')}`,

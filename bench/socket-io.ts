@@ -1,8 +1,7 @@
 // hearsay/socket.io beside @socket.io/redis-adapter, from the packed package. One of three server processes
-// emits to a room, and a client on each of the other two receives. Linux only; it needs `redis-server` and
-// the packages that `make interop ARGS=adapters` installs.
+// emits to a room, and a client on each of the other two receives. Linux only; it needs `redis-server`.
 //
-//   node --import ./scripts/typescript.mjs bench/socket-io.ts [--write]
+//   make socket-io      --write puts the result into docs/performance.md
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -194,6 +193,6 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
         .reduce((sum, { wrong }) => sum + wrong, 0),
     ),
     '',
-    methodLine('node --import ./scripts/typescript.mjs bench/socket-io.ts --write'),
+    methodLine('make socket-io'),
   ];
 }

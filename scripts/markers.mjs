@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [loadBefore] = loadavg();
+const MACHINE = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, ${process.platform}-${process.arch}, Node ${process.version}`;
 
 /** Puts `text` between the markers of a document. Throws when the markers are missing. */
 export function insertBetweenMarkers(document, name, text) {
@@ -19,10 +20,16 @@ export function insertBetweenMarkers(document, name, text) {
   return `${document.slice(0, from + start.length)}\n\n${text.trimEnd()}\n\n${document.slice(to)}`;
 }
 
+/** A document may name its machine above its first table. Then only a table from another machine names its own. */
+export function withoutKnownMachine(document, text) {
+  return document.split('<!--')[0].includes(MACHINE) ? text.replace(`${MACHINE}. `, '') : text;
+}
+
 /** Puts `lines` between the markers of a file of the repository. The README follows docs/performance.md. */
 export function writeBetween(file, name, lines) {
   const path = `${root}${file}`;
-  writeFileSync(path, insertBetweenMarkers(readFileSync(path, 'utf8'), name, lines.join('\n')));
+  const document = readFileSync(path, 'utf8');
+  writeFileSync(path, insertBetweenMarkers(document, name, withoutKnownMachine(document, lines.join('\n'))));
   // In a child process, because not every caller can load TypeScript.
   if (file === 'docs/performance.md')
     execFileSync(process.execPath, ['--import', './scripts/typescript.mjs', 'scripts/headline-figures.ts'], {
@@ -39,9 +46,13 @@ export function commit() {
   return git('describe', '--always') + (isDirty ? '-dirty' : '');
 }
 
-/** One line that says where figures come from: machine, Node, commit, day, command. */
+/** One line that says where figures come from: commit, day, command. That is enough for figures in virtual time. */
+export function originLine(command) {
+  return `Commit ${commit()}, ${new Date().toISOString().slice(0, 10)}. Command: \`${command}\`.`;
+}
+
+/** The same with the machine and its load. */
 export function methodLine(command) {
-  const [cpu] = cpus();
-  const day = new Date().toISOString().slice(0, 10);
-  return `${cpu?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores (load ${loadBefore?.toFixed(1)} before, ${loadavg()[0]?.toFixed(1)} with the benchmark), ${process.platform}-${process.arch}, Node ${process.version}, commit ${commit()}, ${day}. Command: \`${command}\`.`;
+  const load = `Load ${loadBefore?.toFixed(1)} before and ${loadavg()[0]?.toFixed(1)} with the benchmark`;
+  return `${MACHINE}. ${load}. ${originLine(command)}`;
 }

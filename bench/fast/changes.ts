@@ -2,7 +2,7 @@
 //
 //   make changes ARGS="--members 1000"      --write puts the result into docs/performance.md
 import { Command } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { originLine, writeBetween } from '../../scripts/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { type ChangeReport, runChangeTrial } from '../../src/sim/trial/change-trial.ts';
 
@@ -38,7 +38,7 @@ const lines = [
   row('idle, packets per second', ({ idlePackets }) => idlePackets.toFixed(1)),
   row('all open a registry at once, until idle again', ({ settleMs }) => `${settleMs / 1000} s`),
   '',
-  methodLine(`make changes ARGS="--members ${members}"`),
+  originLine(`make changes ARGS="--members ${members}"`),
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween('docs/performance.md', 'changes', lines);

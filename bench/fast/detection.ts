@@ -60,7 +60,7 @@ function runsOf(nodes: number, ...args: (string | number)[]): LoadTestReport[] {
 function rowOf(nodes: number, killed: number, peer?: PeerReport, backend = 'native'): string {
   const runs = runsOf(nodes, '--kill', killed, '--keys', '--backend', backend);
   const cells = [
-    `${killed} of ${text(nodes)}${backend === 'js' ? ', `--backend js`' : ''}`,
+    `${text(killed)} of ${text(nodes)}${backend === 'js' ? ', `--backend js`' : ''}`,
     `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`,
     text(p99Of(loadTest(nodes, '--kill', killed, '--simulate'))),
     peer ? peerCell(peer) : 'not run',
@@ -91,7 +91,7 @@ for (const nodes of sizes) {
   if (peer && nodes === IDLE_NODES) idle.push('', idleLine(peer));
 }
 const largest = Math.max(...sizes);
-if (largest >= 200) lines.push(rowOf(largest, Math.round(largest / 100)));
+if (largest >= 200) for (const share of [0.01, 0.1]) lines.push(rowOf(largest, Math.round(largest * share)));
 const jsNodes = Math.min(largest, Number(values['js-nodes']));
 lines.push(rowOf(jsNodes, Math.ceil(jsNodes / 100), undefined, 'js'));
 lines.push(...idle, '', methodLine(`make detection ARGS="--nodes ${values.nodes} --runs ${values.runs}"`));

@@ -60,7 +60,7 @@ function contents(): Content[] {
 
 /** Returns the medians as Markdown. */
 export async function measureGrowth(rounds: number): Promise<string> {
-  const lines = ['| n | | cost at n | at 10 n | factor | the job grows as |', '|---|---|---:|---:|---:|---|'];
+  const lines = ['| n | | cost at n | factor at 10 n | the job grows as |', '|---|---|---:|---:|---|'];
   const time = (us: number): string => (us < 1000 ? show(us, 'µs') : show(us / 1000, 'ms'));
   for (const { name, count, rows, measure } of contents()) {
     const [few, many]: [number[][], number[][]] = [[], []];
@@ -71,7 +71,7 @@ export async function measureGrowth(rounds: number): Promise<string> {
     rows.forEach(([what, growth], i) => {
       const [a, b] = [few, many].map((all) => median(all.map((costs) => costs[i] as number))) as [number, number];
       const size = i === 0 ? `${count.toLocaleString('en')} ${name}` : '';
-      lines.push(`| ${size} | ${what} | ${time(a)} | ${time(b)} | ${show(b / a, 'x')} | ${growth} |`);
+      lines.push(`| ${size} | ${what} | ${time(a)} | ${show(b / a, 'x')} | ${growth} |`);
     });
   }
   return lines.join('\n');

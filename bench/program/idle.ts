@@ -46,13 +46,30 @@ export async function measureIdle(): Promise<string> {
       [...clusters].map(([kind, members]) => [kind, median(members.map(usedMs)) / (MEASURED_MS / 1000)]),
     );
     for (const member of all) if ((await member.ask('members')) !== MEMBERS) throw new Error('a cluster is not whole');
+    const memory = (kind: string): string =>
+      show(median(clusters.get(kind)?.map(({ residentMb }) => residentMb) ?? []), 'MiB');
     const ratio = (cost: number): string => show(cost / (costs.get('memberlist') ?? Number.NaN), 'x');
     return [
-      '| an idle member of five, encrypted | CPU, ms per second | against memberlist |',
-      '|---|---:|---:|',
-      ...[...costs].map(([kind, cost]) => `| ${kind} | ${cost.toPrecision(2)} | ${ratio(cost)} |`),
+      '| an idle member of five, encrypted | CPU, ms per second | against memberlist | RSS of the process |',
+      '|---|---:|---:|---:|',
+      ...[...costs].map(([kind, cost]) => `| ${kind} | ${cost.toPrecision(2)} | ${ratio(cost)} | ${memory(kind)} |`),
+      '',
+      `An empty Node process has an RSS of ${show(await emptyResidentMb(), 'MiB')}.`,
     ].join('\n');
   } finally {
     await Promise.all([...clusters.values()].flat().map((member) => member.end()));
   }
+}
+
+async function emptyResidentMb(): Promise<number> {
+  const empty = new Contender([
+    process.execPath,
+    '--input-type=module',
+    '-e',
+    'console.log(0); process.stdin.resume()',
+  ]);
+  await empty.ask();
+  const { residentMb } = empty;
+  await empty.end();
+  return residentMb;
 }

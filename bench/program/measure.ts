@@ -8,7 +8,6 @@ import { Contender } from './contender.ts';
 import { Feeder } from './feeder.ts';
 
 const MEMBERS = 10_000;
-const FEW_MEMBERS = 1000;
 const UPDATES = 30_000;
 const MESSAGES = 10_000;
 const LOOKUPS = 300;
@@ -33,21 +32,13 @@ export async function measurePrograms(rounds: number): Promise<string> {
   const hearsay = [process.execPath, buildProgram('member')];
   const memberlist = buildPeer();
   const [ours, theirs]: [Round[], Round[]] = [[], []];
-  const alone: Record<'start' | 'empty' | 'thread' | 'few' | 'many', number[]> = {
-    start: [],
-    empty: [],
-    thread: [],
-    few: [],
-    many: [],
-  };
+  const alone: Record<'start' | 'empty' | 'thread', number[]> = { start: [], empty: [], thread: [] };
   for (let i = 0; i < rounds; i++) {
     ours.push({ ...(await round(hearsay)), plainJoinMs: await plainJoinMs(hearsay) });
     if (memberlist) theirs.push({ ...(await round([memberlist])), plainJoinMs: await plainJoinMs([memberlist]) });
     alone.start.push(await startMs(hearsay));
     alone.empty.push(await startMs([process.execPath, '--input-type=module', '-e', 'console.log(0)']));
     alone.thread.push(await startMs([process.execPath, '--input-type=module', '-e', EMPTY_THREAD]));
-    alone.few.push(await lookupUs(hearsay, FEW_MEMBERS));
-    alone.many.push(await lookupUs(hearsay, MEMBERS));
   }
   const rows = (Object.keys(FIGURES) as (keyof Round)[]).map((key) => {
     const [name, unit] = FIGURES[key];
@@ -59,8 +50,7 @@ export async function measurePrograms(rounds: number): Promise<string> {
     '|---|---:|---:|---:|',
     ...rows,
     '',
-    `Import and \`Cluster.start()\` take ${show(median(alone.start) - median(alone.empty), 'ms')} on top of the ${show(median(alone.empty), 'ms')} of an empty Node process; an empty worker thread takes ${show(median(alone.thread) - median(alone.empty), 'ms')}. ` +
-      `\`member(name)\` after a change takes ${show(median(alone.few), 'µs')} among 1,000 members and ${show(median(alone.many), 'µs')} among 10,000.`,
+    `Import and \`Cluster.start()\` take ${show(median(alone.start) - median(alone.empty), 'ms')} on top of the ${show(median(alone.empty), 'ms')} of an empty Node process; an empty worker thread takes ${show(median(alone.thread) - median(alone.empty), 'ms')}.`,
   ].join('\n');
 }
 

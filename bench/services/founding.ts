@@ -3,7 +3,7 @@
 //   make founding ARGS="--members 1000"      --write puts the result into docs/performance.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { originLine, writeBetween } from '../../scripts/markers.mjs';
 
 const ZONES = ['rome', 'oslo', 'lima'];
 const STEP_MS = 50;
@@ -34,7 +34,8 @@ async function everywhere(holds: (registry: Registry) => boolean): Promise<numbe
 
 await Promise.all([...registries.values()].map((registry) => registry.register({ name: 'web', port: 8080 })));
 const allMs = await everywhere((registry) => registry.instances('web').length === count);
-const seconds = Math.round(process.uptime());
+const { user, system } = process.cpuUsage();
+const seconds = Math.round((user + system) / 1e6);
 const gigabytes = (process.resourceUsage().maxRSS / 2 ** 20).toFixed(1);
 
 await sim.runAsync(2000);
@@ -52,7 +53,7 @@ const lines = [
   `| a crashed instance is gone everywhere | ${goneMs} ms |`,
   `| a new instance is listed everywhere | ${newMs} ms |`,
   '',
-  `The first row takes ${seconds} s and ${gigabytes} GB to simulate. ${methodLine(`make founding ARGS="--members ${count}"`)}`,
+  `The first row takes ${seconds} s of CPU time and ${gigabytes} GB to simulate. ${originLine(`make founding ARGS="--members ${count}"`)}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'founding', lines);

@@ -3,7 +3,7 @@
 //   make maps      --write puts the result into docs/performance.md
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { originLine, writeBetween } from '../../scripts/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import type * as Sim from '../../src/sim/index.ts';
 import type { ReplicatedMap } from '../../src/state/replicated-map.ts';
@@ -130,7 +130,7 @@ const lines = [
   `| 50 members, ten times a second | ${steadyWriters(50, 10)} |`,
   `| 50 members, once a second | ${steadyWriters(50, 1)} |`,
   '',
-  methodLine('make maps'),
+  originLine('make maps'),
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween('docs/performance.md', 'maps-in-use', lines);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { headlineFigures } from '../../scripts/headline-figures.ts';
+import { methodLine, withoutKnownMachine } from '../../scripts/markers.mjs';
 import { readText } from '../helpers/files.ts';
 
 const page = readText('docs/performance.md');
@@ -26,4 +27,11 @@ test.each([
   expect(headlineFigures(page.replace(/^\| 12 processes, 100 B \|.*/m, row))).toContain(
     `| pub/sub among 12 processes, 100 B to all | 11,000/s | ${faster} |`,
   );
+});
+
+test('a table names its machine only if the page names another', () => {
+  const line = methodLine('make calls');
+  const [machine] = line.split('. Load ');
+  expect(withoutKnownMachine(`Measured on ${machine}.\n<!-- a:start -->`, line)).toMatch(/^Load .* `make calls`\.$/);
+  expect(withoutKnownMachine(`Measured on a phone.\n<!-- a:start -->${line}`, line)).toBe(line);
 });
