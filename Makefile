@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub socket-io isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -160,6 +160,10 @@ calls: build ## Calls to another process beside undici: rate and CPU time (90 s;
 pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (7 minutes; needs redis-server and nats-server)
 	@$(NODE_TS) bench/pubsub/main.ts $(ARGS)
 
+socket-io: build ## The Socket.IO adapter beside that for Redis (3 minutes; needs redis-server)
+	@node scripts/interop.mjs --prepare adapters
+	@$(NODE_TS) bench/socket-io.ts $(ARGS)
+
 isolation: build ## What a slow, blocked or unreachable receiver does to the others (4 minutes; needs network namespaces)
 	@$(NODE_TS) bench/pubsub/isolation.ts $(ARGS)
 
@@ -236,7 +240,7 @@ platforms: build ## The packed package on Windows under Wine and on arm64 under 
 	@CI=true node scripts/interop.mjs platforms
 
 release-check: build ## What a release must pass beside .ci/run: the full sweeps, the long suites, other platforms (several hours)
-	@scripts/release-check.sh
+	@scripts/release-check.sh $(ARGS)
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres

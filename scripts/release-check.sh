@@ -1,69 +1,102 @@
 #!/usr/bin/env bash
 # `make release-check`: what is too slow for .ci/run. It goes on after a failure, and lists the failures at the end.
-# A second run on the same code skips the checks that have passed.
+# A second run skips each check that has passed on the same files. The checks' output is in out/release-check.
+# The benchmarks write their figures into docs/performance.md.
+#
+#   scripts/release-check.sh [simulations] [suites] [benchmarks]      without a part, all three run
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 export CI=true
 
-if ! command -v redis-server >/dev/null || ! command -v nats-server >/dev/null; then
+parts=${*:-simulations suites benchmarks}
+for part in $parts; do
+  [[ $part =~ ^(simulations|suites|benchmarks)$ ]] && continue
+  echo "release-check: expected simulations, suites or benchmarks, got $part" >&2
+  exit 2
+done
+
+if ! hash ip nft redis-server nats-server 2>/dev/null; then
   apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends redis-server nats-server || exit 2
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+    iproute2 nftables redis-server nats-server || exit 2
 fi
 
-mkdir -p out
-# The manual is left out, because the benchmarks write their figures into it. .ci/run checks it.
-code=(. ':!docs' ':!*.md')
-passed="out/release-check-$({ git ls-files --stage -- "${code[@]}" && git diff -- "${code[@]}"; } | git hash-object --stdin)"
-failed=()
-# check TARGET [ARGS]
+logs=out/release-check
+mkdir -p $logs
+failures=$(mktemp)
+trap 'rm -f "$failures"' EXIT
+
+# state_of PATHSPEC...: a hash of these files. The manual never counts, because the benchmarks write their figures into
+# it, and .ci/run checks it. Neither does this script, because the record of a check has its command.
+state_of() {
+  git ls-files -z --cached --others --exclude-standard -- "$@" ':!docs' ':!*.md' ':!scripts/release-check.sh' |
+    xargs -0 sha256sum 2>&1 | sort | sha256sum | cut -c1-12
+}
+# Taken now, because packing rewrites package.json for a while.
+product=$(state_of src native package-lock.json 'scripts/build*' scripts/sim)
+tools=$(state_of . ':!*.test.ts')
+everything=$(state_of .)
+
+# check STATE ARGUMENT...: runs make. STATE is the hash of the files that the check depends on.
 check() {
-  local began=$SECONDS
-  if grep -sqxF -- "$*" "$passed"; then
-    echo "make $* has passed before"
+  local began=$SECONDS command="make ${*:2}" result=passed
+  local log="$logs/${command//[^a-zA-Z0-9]/_}.log"
+  if grep -sqxF -- "$1 $command" $logs/passed; then
+    echo "passed before: $command"
     return
   fi
-  if make "$1" ARGS="${2:-}"; then echo "$*" >>"$passed"; else failed+=("make $*"); fi
-  echo "make $* took $((SECONDS - began)) s"
+  if nice -n "${niceness:-0}" make -o build ARGS= "${@:2}" >"$log" 2>&1; then
+    echo "$1 $command" >>$logs/passed
+  else
+    result=FAILED
+    echo "FAILED: $command, see $log" >>"$failures"
+  fi
+  echo "$result in $((SECONDS - began)) s: $command"
 }
 
-check sweeps
-check sim-swarm "--overload --seeds 500"
-check sim-swarm "--messages --seeds 1000"
-check sim-swarm "--soak --seeds 500"
-check sim-swarm "--starved --seeds 500"
-BASE=a49107c7 SEEDS=20 check sim-mixed
-check chaos "--only racks-return-apart"
-check test-all-nodes
-check interop "installs tools runtimes ecosystem flags restarts settled"
-check platforms
+# These run in virtual time, and get the CPU time that the suites leave.
+simulations() {
+  local niceness=19
+  check "$product" sim-swarm ARGS="--overload --seeds 500"
+  check "$product" sim-swarm ARGS="--messages --seeds 1000"
+  check "$product" sim-swarm ARGS="--soak --seeds 500"
+  check "$product" sim-swarm ARGS="--starved --seeds 500"
+  check "$product" sim-mixed BASE=a49107c7 SEEDS=20
+  check "$tools" zones ARGS="--members 100"
+  check "$tools" fast ARGS="--nodes 1000 --part targets"
+  check "$tools" sim-speed ARGS="--nodes 1000 --seconds 10"
+  check "$tools" leaves ARGS="--core 20 --leaves 500 --only simulated"
+  check "$tools" papers
+  check "$tools" overlay ARGS="--nodes 1000 --seeds 1"
+  check "$tools" changes ARGS="--members 1000 --write"
+  check "$tools" maps ARGS=--write
+  check "$tools" founding ARGS="--members 1000 --write"
+}
 
-# The benchmarks that the manual names, in a short form where there is one. They show that each still runs, and publish nothing.
-check changes "--members 100"
-check maps "--days 1"
-check zones "--members 100"
-check fast "--nodes 1000 --part targets"
-check fast-sockets "--part rest --nodes 1000"
-check sim-speed "--nodes 1000 --seconds 10"
-check founding "--members 60"
-check pubsub "--processes 3 --bytes 100 --rounds 1"
-check isolation
-check calls
-check watchers
-check loadtest "--nodes 1000"
-check services "--instances 20"
-check detection "--nodes 5 --js-nodes 100 --runs 1"
-check leaves "--core 20 --leaves 500 --only simulated"
-check actors
-check alarms
-check kv-soak "--minutes 1"
-check shards
-check papers
-check bench
-# Its limits apply to 1,000 members or more, so this form only has to reach its last line.
-make overlay ARGS="--nodes 100 --seeds 1 --engines 100" | tee out/overlay.log
-grep -q 'Command: `make overlay' out/overlay.log || failed+=("make overlay")
+suites() {
+  check "$everything" sweeps
+  check "$everything" test-all-nodes
+  for suite in installs tools runtimes ecosystem flags restarts settled; do check "$everything" interop ARGS=$suite; done
+  check "$everything" platforms
+  check "$tools" kv-soak ARGS="--minutes 1"
+}
 
-if ((${#failed[@]} > 0)); then
-  printf 'FAILED: %s\n' "${failed[@]}"
-  exit 1
-fi
+# These measure times, or hold them against limits, so they run alone.
+benchmarks() {
+  check "$tools" chaos ARGS="--only racks-return-apart"
+  check "$tools" fast-sockets ARGS="--part rest --nodes 1000"
+  check "$tools" loadtest ARGS="--nodes 1000"
+  check "$tools" services ARGS="--instances 20"
+  for target in watchers shards; do check "$tools" $target; done
+  for target in bench calls actors alarms isolation socket-io; do check "$tools" $target ARGS=--write; done
+  check "$tools" detection ARGS="--runs 3 --write"
+  check "$tools" pubsub ARGS=--write
+}
+
+if [[ $parts == *simulations* ]]; then simulations & fi
+if [[ $parts == *suites* ]]; then suites; fi
+wait
+if [[ $parts == *benchmarks* ]]; then benchmarks; fi
+
+cat "$failures"
+[[ ! -s $failures ]]
