@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub socket-io isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers fuzz-long attack interop chaos record-release release-check clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub socket-io isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers attack interop chaos record-release release-check clean
 
 ARGS ?=
 SEED ?= 1
@@ -63,7 +63,7 @@ datacenters: build ## One cluster in three datacenters: a crash, a zone cut off,
 
 ##@ Build and test
 
-quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
+quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed
 	@$(NODE_TS) scripts/quick.mjs
 
 test: build ## Build, check, and run the short tests, which cover each guarantee
@@ -126,9 +126,6 @@ fuzz-native: $(INSTALLED) ## Fuzz the C++ kernels under ASan and UBSan, a minute
 
 sanitizers: build ## Run the tests of the whole addon under ASan and UBSan (2 minutes; Linux with g++)
 	@$(NODE_TS) scripts/sanitizers.ts $(ARGS)
-
-fuzz-long: build ## A hundred million inputs over all targets, in half an hour; goes on where it was stopped
-	@node scripts/fuzz-long.mjs $(ARGS)
 
 attack: build ## Attack a working cluster: what each attacker spends, what the cluster pays (ARGS="--help")
 	@node bench/attack/main.mjs $(ARGS)

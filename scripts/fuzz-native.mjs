@@ -3,7 +3,7 @@
 // the mutator in native/test/fuzz.hpp.
 //
 //   node scripts/fuzz-native.mjs [--seconds 60 | --count N] [--seed 1] [--only lzw,interner]
-//                                [--engine libfuzzer|plain|quick|fast] [--coverage]
+//                                [--engine libfuzzer|plain|quick] [--coverage]
 //
 // It first replays native/test/regressions/<target>/*, then fuzzes each target for the given time. Inputs
 // that reach new code are kept in out/fuzz/corpus/<target>, and the next run starts with them. A target
@@ -12,8 +12,6 @@
 //
 // --coverage also prints how many lines of the kernel the corpus reaches (clang, llvm-profdata and llvm-cov).
 // --engine quick is for the tests: it builds without optimization, and always starts with test/vectors.
-// --engine fast has no sanitizers. It runs ten times as many inputs, and finds what the targets check
-// themselves.
 import { spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -50,7 +48,6 @@ const ENGINES = [
   { name: 'quick', compiler: 'clang++', flags: ['-O0', SANITIZED] },
   { name: 'quick', compiler: CXX, flags: ['-O0', SANITIZED] },
   { name: 'quick', compiler: CXX, flags: ['-O0'] },
-  { name: 'fast', compiler: CXX, flags: ['-O2'] },
 ];
 
 const { values } = parseArgs({

@@ -1,6 +1,6 @@
-// `make quick`: what a change most likely breaks, in half a minute. Types, lint and format; beside them the
-// tests in virtual time, and those of the folders that you changed. A test file with `@module-tag slow` in
-// its head runs only when it was changed, or the source file or folder that it is named after.
+// `make quick`: what a change most likely breaks. Types, lint and format; beside them the tests in virtual time, and
+// those of the folders that you changed. A long test, or a file with `@module-tag slow` in its head, runs only when
+// its file was changed, or the source file or folder that it is named after.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -46,11 +46,19 @@ async function test() {
 
   const names = new Set(changed.flatMap((file) => [subject(file), basename(dirname(file))]));
   for (const [folder, tests] of TESTS_OF) if (names.has(folder)) for (const name of tests) names.add(name);
-  const wanted = [...PURE_FOLDERS, ...others.filter((name) => name !== 'interop')].flatMap(testFiles).filter((file) => {
-    const isSlow = /^\/\/ @module-tag slow$/m.test(readFileSync(`${root}${file}`, 'utf8'));
-    return !isSlow || names.has(subject(file)) || names.has(subject(file).split('-')[0]);
-  });
-  return runNode(['node_modules/vitest/vitest.mjs', 'run', ...wanted]);
+  const files = [...PURE_FOLDERS, ...others.filter((name) => name !== 'interop')].flatMap(testFiles);
+  const isNamed = (file) => names.has(subject(file)) || names.has(subject(file).split('-')[0]);
+  const isSlow = (file) => /^\/\/ @module-tag slow$/m.test(readFileSync(`${root}${file}`, 'utf8'));
+  const named = files.filter(isNamed);
+  const rest = files.filter((file) => !isNamed(file) && !isSlow(file));
+  const first = named.length > 0 ? await vitest(...named) : { code: 0, output: '' };
+  if (first.code !== 0) return first;
+  const second = await vitest('--tags-filter=!long', ...rest);
+  return { code: second.code, output: first.output + second.output };
+}
+
+function vitest(...args) {
+  return runNode(['node_modules/vitest/vitest.mjs', 'run', '--reporter=minimal', ...args]);
 }
 
 const began = Date.now();

@@ -67,6 +67,10 @@ simulations() {
   check "$tools" sim-speed ARGS="--nodes 1000 --seconds 10"
   check "$tools" leaves ARGS="--core 20 --leaves 500 --only simulated"
   check "$tools" papers
+  check "$tools" shards-day
+  check "$tools" sim-diff BASE=HEAD SEEDS=1
+  check "$tools" fuzz ARGS="--count 1000000"
+  check "$tools" fuzz-native ARGS="--seconds 5"
   check "$tools" overlay ARGS="--nodes 1000 --seeds 1"
   check "$tools" changes ARGS="--members 1000 --write"
   check "$tools" maps ARGS=--write
@@ -78,7 +82,10 @@ suites() {
   check "$everything" test-all-nodes
   for suite in installs tools runtimes ecosystem flags restarts settled; do check "$everything" interop ARGS=$suite; done
   check "$everything" platforms
+  check "$everything" test-arm
+  check "$everything" coverage ARGS=test/wire/settled.test.ts
   check "$tools" kv-soak ARGS="--minutes 1"
+  check "$tools" many-maps
 }
 
 # These measure times, or hold them against limits, so they run alone.
