@@ -22,7 +22,9 @@ async function costsOf(count) {
   const start = await turnsOf(() => sim.runAsync(3000));
   expect(theirs.filter((map) => map.has('k'))).toHaveLength(count);
   await sim.runAsync(1000 * Math.max(60, count));
-  const idle = await turnsOf(() => sim.runAsync(100_000));
+  // Maps that were opened together compare in waves, about every 0.4 s per map. The mean must cover whole waves.
+  const idleSeconds = Math.max(100, count);
+  const idle = (await turnsOf(() => sim.runAsync(1000 * idleSeconds))) / idleSeconds;
   ours.at(-1).set('late', 'v');
   const write = await turnsOf(() => sim.untilAsync(() => theirs.at(-1).has('late'), 1000));
   const before = sim.bytesSent;
