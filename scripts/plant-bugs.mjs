@@ -277,10 +277,10 @@ export const BUGS = [
   },
   {
     name: 'expired-probe',
-    what: 'a host answers a ping without waiting for the probe of its store',
-    file: 'src/shards/shard-host.ts',
-    from: '!(await this.#store.check())',
-    to: 'this.#store.check() !== true',
+    what: 'a host answers a ping without waiting for the probe of its store, which expires before the next ping',
+    file: 'src/actors/store-health.ts',
+    from: '< VERIFIED_MS || this.probe()',
+    to: '< VERIFIED_MS / 2 || (this.probe(), false)',
     trial: 'actors',
   },
   {
