@@ -57,11 +57,6 @@ check() {
 # These run in virtual time, and get the CPU time that the suites leave.
 simulations() {
   local niceness=19
-  check "$product" sim-swarm ARGS="--overload --seeds 500"
-  check "$product" sim-swarm ARGS="--messages --seeds 1000"
-  check "$product" sim-swarm ARGS="--soak --seeds 500"
-  check "$product" sim-swarm ARGS="--starved --seeds 500"
-  check "$product" sim-mixed BASE=a49107c7 SEEDS=20
   check "$tools" zones ARGS="--members 100"
   check "$tools" fast ARGS="--nodes 1000 --part targets"
   check "$tools" sim-speed ARGS="--nodes 1000 --seconds 10"
@@ -75,17 +70,25 @@ simulations() {
   check "$tools" changes ARGS="--members 1000 --write"
   check "$tools" maps ARGS=--write
   check "$tools" founding ARGS="--members 1000 --write"
+  check "$product" sim-swarm ARGS="--overload --seeds 500"
+  check "$product" sim-swarm ARGS="--messages --seeds 1000"
+  check "$product" sim-swarm ARGS="--soak --seeds 500"
+  check "$product" sim-swarm ARGS="--starved --seeds 500"
+  check "$product" sim-mixed BASE=a49107c7 SEEDS=20
 }
 
 suites() {
-  check "$everything" sweeps
-  check "$everything" test-all-nodes
+  # .ci/run tests with the installed version.
+  for major in 20 22 24; do
+    [[ $(node --version) == v$major.* ]] || check "$everything" test-all-nodes ARGS="--only $major"
+  done
   for suite in installs tools runtimes ecosystem flags restarts settled; do check "$everything" interop ARGS=$suite; done
   check "$everything" platforms
   check "$everything" test-arm
   check "$everything" coverage ARGS=test/wire/settled.test.ts
   check "$tools" kv-soak ARGS="--minutes 1"
   check "$tools" many-maps
+  check "$everything" sweeps
 }
 
 # These measure times, or hold them against limits, so they run alone.
