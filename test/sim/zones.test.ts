@@ -123,3 +123,17 @@ test('with half of all packets lost between the zones nobody is suspected, and u
   for (const victim of ['paris-7', 'rome-7', 'oslo-7']) sim.crash(victim);
   sim.until(() => sim.isConverged(), 12_000);
 });
+
+test('when a lost zone returns, each side repairs its list with one exchange', () => {
+  const { sim, lines } = zonedCluster({ sizes: [20, 20], tuning: { pushPullIntervalMs: 0 } });
+  sim.run(20_000);
+  lines.cut.add('rome');
+  sim.run(15_000);
+  for (const name of ['paris-10', 'rome-10']) sim.crash(name);
+  sim.run(5000);
+  const exchanges = () => sim.up.reduce((sum, { engine }) => sum + engine.stats.syncsStarted, 0);
+  const before = exchanges();
+  lines.cut.clear();
+  sim.until(() => sim.isConverged(), 3000);
+  expect(exchanges() - before).toBe(2);
+});

@@ -7,11 +7,6 @@ const SILENT_MS = 3000;
 const NOTICED_MS = 3 * SILENT_MS;
 /** If the member lists of two zones differ for less than this time, we assume that an update is still in flight, ms. */
 const DIFFERENCE_MS = 1000;
-/**
- * After exchangeSoon(), a relay waits only `rank * HURRIED_MS` ms before it exchanges a differing member list with the
- * other zone. `rank` is its position among its zone's relays: 0, 1 or 2. The normal wait (DIFFERENCE_MS) is longer.
- */
-const HURRIED_MS = 400;
 /** How long exchangeSoon() stays in effect, ms. */
 const EXCHANGE_SOON_MS = 5000;
 /**
@@ -59,7 +54,7 @@ export class ZoneLink {
   /** The byte counters of the last few seconds, the latest last. */
   readonly #measured: (Bytes & { readonly atMs: number })[] = [];
   #exchangedMs = Number.NEGATIVE_INFINITY;
-  /** Until this time, differing member lists are exchanged after a shorter wait (HURRIED_MS). See exchangeSoon(). */
+  /** Until this time, the first relay exchanges differing member lists without a wait. See exchangeSoon(). */
   #hurriedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number) {
@@ -120,13 +115,14 @@ export class ZoneLink {
 
   /**
    * Returns the member with which to exchange member lists now, if any. `rank` is our position among our zone's relays.
-   * Each rank waits longer than the one before, so usually only the first relay has to do the exchange.
+   * Each rank waits longer than the one before, so usually only the first relay has to do the exchange. Only
+   * the first one hurries, because the deaths that it learns are checked for over a second before the lists are equal.
    */
   dueExchange(nowMs: number, rank: number): MemberRef | undefined {
     if (this.#differsMs === undefined) return undefined;
     const waitedMs = nowMs - this.#differsMs;
     const isDue = waitedMs >= DIFFERENCE_MS * (1 + rank) && nowMs - this.#exchangedMs >= EXCHANGE_MS;
-    if (!isDue && !(nowMs < this.#hurriedUntilMs && waitedMs >= HURRIED_MS * rank)) return undefined;
+    if (!isDue && !(rank === 0 && nowMs < this.#hurriedUntilMs)) return undefined;
     this.#hurriedUntilMs = Number.NEGATIVE_INFINITY;
     this.#exchangedMs = nowMs;
     return this.#partner;
