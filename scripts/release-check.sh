@@ -79,7 +79,7 @@ simulations() {
 
 suites() {
   # .ci/run tests with the installed version.
-  for major in 20 22 24; do
+  for major in 24 22 20; do
     [[ $(node --version) == v$major.* ]] || check "$everything" test-all-nodes ARGS="--only $major"
   done
   for suite in installs tools runtimes ecosystem flags restarts settled; do check "$everything" interop ARGS=$suite; done

@@ -28,11 +28,8 @@ const UDP_HEADER_BYTES = 28;
 const TCP_HEADER_BYTES = 40;
 /** How long the news of an event may take, with all repetitions, s. */
 const EVENT_S = 10;
-/**
- * Now and then two members of different zones exchange their lists, which costs more than a change. So the
- * middle one of some changes counts, beside the middle one of as many times of rest.
- */
-const TIMES = 5;
+/** Now and then two members of different zones exchange their lists, so the time of rest has to cover several, s. */
+const REST_S = 50;
 const DAY_S = 86_400;
 const KINDS = {
   zones: { hasZones: true },
@@ -137,21 +134,33 @@ function start(count, { hasZones = false, profile = 'fast', tuning } = {}, histo
 
 /** Bytes on all lines: in a second at rest and with one restart per member and day, and for one change. */
 function costOf(kind) {
-  const { sim, lines } = start(members, kind);
-  const during = (s, act = () => {}) => {
-    const before = lines.bytes;
-    act();
-    sim.run(s * 1000);
-    return lines.bytes - before;
-  };
-  // Without zones a change costs a thousand times as much as such an exchange.
-  const times = Array.from({ length: kind.hasZones ? TIMES : 1 }, (_, i) => `rome-${10 + i}`);
-  const rests = times.map(() => during(EVENT_S));
-  const rest = rests.reduce((sum, bytes) => sum + bytes) / rests.length / EVENT_S;
-  const changes = times.map((name) =>
-    during(EVENT_S, () => sim.act(name, (engine, now) => engine.setMeta(now, engine.self.meta.slice()))),
-  );
-  const restart = during(EVENT_S, () => {
+  return { perSecond: bytesPerSecond(kind), change: bytesOfChange(kind) };
+}
+
+function bytesDuring({ sim, lines }, s, act = () => {}) {
+  const before = lines.bytes;
+  act();
+  sim.run(s * 1000);
+  return lines.bytes - before;
+}
+
+/** The periodic exchanges are off, because one of them costs more than the change. */
+function bytesOfChange(kind) {
+  const cluster = start(members, { ...kind, tuning: { ...kind.tuning, pushPullIntervalMs: 0 } });
+  // Without zones the start causes traffic for some more seconds.
+  cluster.sim.run(2 * EVENT_S * 1000);
+  const rest = bytesDuring(cluster, EVENT_S);
+  const change = () => cluster.sim.act('rome-10', (engine, now) => engine.setMeta(now, engine.self.meta.slice()));
+  return bytesDuring(cluster, EVENT_S, change) - rest;
+}
+
+function bytesPerSecond(kind) {
+  const cluster = start(members, kind);
+  const { sim } = cluster;
+  // Without zones such exchanges are frequent.
+  const restS = kind.hasZones ? REST_S : EVENT_S;
+  const rest = bytesDuring(cluster, restS) / restS;
+  const restart = bytesDuring(cluster, EVENT_S, () => {
     sim.crash('rome-6');
     sim.run(2000);
     sim.restart('rome-6');
@@ -160,11 +169,7 @@ function costOf(kind) {
   const restarts = (ZONES.length * members) / DAY_S;
   const ofRestart = Math.max(0, restart - rest * (EVENT_S + 2));
   process.stderr.write(`at rest ${size(rest)}/s, a restart ${size(ofRestart)}\n`);
-  return { perSecond: rest + restarts * ofRestart, change: Math.max(0, middle(changes) - middle(rests)) };
-}
-
-function middle(values) {
-  return [...values].sort((a, b) => a - b)[values.length >> 1];
+  return rest + restarts * ofRestart;
 }
 
 /** The longest of ten times until the other zones know a crash, without the time at home and on the line. */
