@@ -170,7 +170,8 @@ describe('the npm package', () => {
   });
 
   test('the example of a simulated service passes from the installed package', () => {
-    expect(node('node_modules/hearsay/examples/simulated-service/node.test.mjs')).toMatch(/^# pass 1$/m);
+    const example = 'node_modules/hearsay/examples/simulated-service/node.test.mjs';
+    expect(node('--test-reporter=tap', example)).toMatch(/^# pass 1$/m);
   });
 
   test('the hearsay command runs from node_modules/.bin', () => {
