@@ -144,14 +144,16 @@ function bytesDuring({ sim, lines }, s, act = () => {}) {
   return lines.bytes - before;
 }
 
-/** The periodic exchanges are off, because one of them costs more than the change. */
+/**
+ * The difference between two runs that are equal up to the change. The periodic exchanges are off, because one of them
+ * costs more than the change.
+ */
 function bytesOfChange(kind) {
-  const cluster = start(members, { ...kind, tuning: { ...kind.tuning, pushPullIntervalMs: 0 } });
-  // Without zones the start causes traffic for some more seconds.
-  cluster.sim.run(2 * EVENT_S * 1000);
-  const rest = bytesDuring(cluster, EVENT_S);
-  const change = () => cluster.sim.act('rome-10', (engine, now) => engine.setMeta(now, engine.self.meta.slice()));
-  return bytesDuring(cluster, EVENT_S, change) - rest;
+  const bytesOf = (act) => {
+    const cluster = start(members, { ...kind, tuning: { ...kind.tuning, pushPullIntervalMs: 0 } });
+    return bytesDuring(cluster, EVENT_S, () => cluster.sim.act('rome-10', act));
+  };
+  return bytesOf((engine, now) => engine.setMeta(now, engine.self.meta.slice())) - bytesOf(() => {});
 }
 
 function bytesPerSecond(kind) {
