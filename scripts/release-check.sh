@@ -45,6 +45,7 @@ check() {
     echo "passed before: $command"
     return
   fi
+  ${before:-}
   if nice -n "${niceness:-0}" make -o build ARGS= "${@:2}" >"$log" 2>&1; then
     echo "$1 $command" >>$logs/passed
   else
@@ -91,16 +92,25 @@ suites() {
   check "$everything" sweeps
 }
 
+# Waits up to three minutes for the load of the previous check to end.
+await_quiet() {
+  for _ in {1..36}; do
+    awk '{ exit $1 >= 2.3 }' /proc/loadavg && return
+    sleep 5
+  done
+}
+
 # These measure times, or hold them against limits, so they run alone.
 benchmarks() {
-  check "$tools" chaos ARGS="--only racks-return-apart"
-  check "$tools" fast-sockets ARGS="--part rest --nodes 1000"
-  check "$tools" loadtest ARGS="--nodes 1000"
-  check "$tools" services ARGS="--instances 20"
-  for target in watchers shards; do check "$tools" $target; done
-  for target in bench calls actors alarms isolation socket-io; do check "$tools" $target ARGS=--write; done
+  local before=await_quiet
+  for target in calls actors alarms isolation socket-io bench; do check "$tools" $target ARGS=--write; done
   check "$tools" detection ARGS="--runs 3 --write"
   check "$tools" pubsub ARGS=--write
+  for target in watchers shards; do check "$tools" $target; done
+  check "$tools" loadtest ARGS="--nodes 1000"
+  check "$tools" services ARGS="--instances 20"
+  check "$tools" fast-sockets ARGS="--part rest --nodes 1000"
+  check "$tools" chaos ARGS="--only racks-return-apart"
 }
 
 if [[ $parts == *simulations* ]]; then simulations & fi
