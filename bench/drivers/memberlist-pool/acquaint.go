@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -22,6 +23,10 @@ func acquaint(members []*member) error {
 				return err
 			}
 			queueOf(each).Reset()
+		}
+		// The seed answers a join before it merges it.
+		for end := time.Now().Add(10 * time.Second); members[0].list.NumMembers() < len(members) && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
 		}
 	}
 	for _, each := range members {
