@@ -11,7 +11,7 @@
 //
 // Each run ends in an account: every living member must have got every message once. What a member lacks in
 // its list explains a miss only in B6. The sender must count right, too. Exit code 1 when something is
-// unexplained, or when a median misses a gate that is not in KNOWN_MISSES.
+// unexplained, or when a median misses its gate.
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -61,8 +61,6 @@ const GATES = [
   ['P3', PARTIAL_READING.cutOff, []],
   ['P3', PARTIAL_READING.forgotten, [0, 0, 0]],
 ];
-/** The gates that are missed. docs/internals/broadcast.md gives the reason. */
-const KNOWN_MISSES = [READING.halfKilled, READING.knownKilled];
 const KINDS = ['full', 'partial'];
 /** Most objects live only for some steps. With more room for them, fewer are copied. */
 const YOUNG_MB = 256;
@@ -131,7 +129,7 @@ function tableOf({ size, readings, account }) {
     const median = medianOf(list);
     const limit = limits[Math.min(2, Math.max(0, Math.round(Math.log10(size)) - 3))];
     const isMissed = median > limit;
-    if (isMissed && !KNOWN_MISSES.includes(name)) isFine = false;
+    if (isMissed) isFine = false;
     return `| ${gate} | ${name} | ${isMissed ? `**${short(median)}**` : short(median)} | ${short(Math.max(...list))} | ${limit ?? ''} |`;
   });
   const head = [`| | ${size.toLocaleString('en')} members, ${seeds} seeds | median | worst | at most |`, '|---|---|---:|---:|---:|'];
