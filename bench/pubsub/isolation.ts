@@ -107,9 +107,13 @@ async function rotationMs(testbed: NamespaceTestbed): Promise<number> {
     await Promise.all(Array.from({ length }, () => cluster.broadcast(new Uint8Array(20), { topic: 'broadcast' })));
   }, BACKLOG);
   const killedMs = testbed.nowMs;
-  await testbed.stop('c', 'kill');
+  // testbed.stop() would also unplug the host. A crash is only confirmed if its host still refuses connections.
+  await testbed.member('c').stop('kill');
   while ((await instances()) > 0) await testbed.wait(10);
-  return Math.round(testbed.nowMs - killedMs);
+  const goneMs = Math.round(testbed.nowMs - killedMs);
+  const failure = await victim.evaluate(({ cluster }) => cluster.member('c')?.failure);
+  if (failure !== 'crashed') throw new Error(`expected the killed member to be reported as crashed, got ${failure}`);
+  return goneMs;
 }
 
 const { values } = parseArgs({ options: { write: { type: 'boolean' }, fault: { type: 'string', default: '' } } });
