@@ -20,6 +20,13 @@ if ! hash ip nft redis-server nats-server 2>/dev/null; then
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     iproute2 nftables redis-server nats-server || exit 2
 fi
+# The peers in the comparisons need newer versions of Go and Rust than Debian has.
+PATH=$PATH:$PWD/out/toolchains/bin
+if ! hash go cargo 2>/dev/null &&
+  ! micromamba create -y -q -p "$PWD/out/toolchains" --override-channels -c conda-forge go-nocgo rust; then
+  echo 'release-check: needs Go and cargo, or micromamba to install them' >&2
+  exit 2
+fi
 
 logs=out/release-check
 mkdir -p $logs
@@ -67,7 +74,7 @@ simulations() {
   check "$tools" sim-diff BASE=HEAD SEEDS=1
   check "$tools" fuzz ARGS="--count 1000000"
   check "$tools" fuzz-native ARGS="--seconds 5"
-  check "$tools" overlay ARGS="--nodes 1000 --seeds 1"
+  check "$tools" overlay ARGS="--nodes 1000"
   check "$tools" changes ARGS="--members 1000 --write"
   check "$tools" maps ARGS=--write
   check "$tools" founding ARGS="--members 1000 --write"
