@@ -1,5 +1,5 @@
 // What test files import from 'vitest' when run.mjs runs them.
-import { JestAsymmetricMatchers, JestChaiExpect, JestExtend } from '@vitest/expect';
+import { customMatchers, JestAsymmetricMatchers, JestChaiExpect, JestExtend } from '@vitest/expect';
 import * as spy from '@vitest/spy';
 import * as chai from 'chai';
 
@@ -7,4 +7,5 @@ export { afterAll, afterEach, beforeAll, beforeEach, describe, it, test } from '
 
 for (const plugin of [JestExtend, JestChaiExpect, JestAsymmetricMatchers]) chai.use(plugin);
 export const { expect } = chai;
+expect.extend(expect, customMatchers);
 export const vi = spy;
