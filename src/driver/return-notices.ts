@@ -45,6 +45,7 @@ export class ReturnNotices {
     this.#returned.clear();
     this.#cancel = undefined;
     if (to.length === 0 || !extensions || !layers.some(({ kind }) => kind.name === 'messages')) return;
-    turn((nowMs) => engine.commandLayer(nowMs, 'messages', 'declaredDead', to));
+    const senders = Math.max(1, Math.min(stayed, TELLERS));
+    turn((nowMs) => engine.commandLayer(nowMs, 'messages', 'declaredDead', { to, senders }));
   }
 }

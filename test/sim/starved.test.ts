@@ -8,8 +8,8 @@ it('a third of the members recover on a host with six times their idle CPU', LON
   expect((await runStarvedTrial(1, { setting })).problem).toBeUndefined();
 });
 
-it('a slow member is not kept busy with notices of its return', LONG, async () => {
-  expect((await runStarvedTrial(10)).problem).toBeUndefined();
+it.each([10, 152])('a slow member is not kept busy with notices of its return (seed %i)', LONG, async (seed) => {
+  expect((await runStarvedTrial(seed)).problem).toBeUndefined();
 });
 
 it('half of the members stay within their packet budget, although no poll gets a majority', LONG, async () => {

@@ -6,7 +6,15 @@ import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { isFullyEncrypted, type KeyAccess, KeySteps } from './key-steps.ts';
-import { ASKS_MAX, Asker, type AskRequest, type AskResult, PACKET_DATA_MAX, REQUEST_KIND } from './requests.ts';
+import {
+  ASKS_MAX,
+  Asker,
+  type AskRequest,
+  type AskResult,
+  PACKET_DATA_MAX,
+  REQUEST_KIND,
+  sharedPauseMs,
+} from './requests.ts';
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
@@ -41,7 +49,7 @@ export interface AnswerRequest {
 export interface MessagesCommands {
   ask: { args: AskRequest; answer: AskResult };
   sendTopic: { args: TopicUnicast; answer: string | undefined };
-  declaredDead: { args: readonly string[]; answer: AskResult };
+  declaredDead: { args: { readonly to: readonly string[]; readonly senders: number }; answer: AskResult };
   written: { args: MemberRef; answer: undefined };
   savesKeys: { args: boolean; answer: undefined };
   answer: { args: AnswerRequest; answer: undefined };
@@ -144,12 +152,12 @@ class Messages implements Layer {
     else if (name === 'sendTopic') this.#sendTopic(nowMs, args, answer);
     else if (name === 'declaredDead') {
       const notice = {
-        to: args,
+        to: args.to,
         requestKind: REQUEST_KIND.declaredDead,
         data: NO_DATA,
         timeoutMs: NOTICE_MS,
         // Several members send this notice, and its receiver may still be slow.
-        steadyAttempts: 0,
+        pauseMs: (attempts: number) => sharedPauseMs(args.senders, attempts),
       };
       this.#asker.ask(nowMs, notice, answer);
     } else if (name === 'written') this.written(nowMs, args, () => answer(undefined));

@@ -38,6 +38,10 @@ const STREAM_WEIGHT = 10;
 /** Retransmission of an unanswered request. It backs off after more attempts than packet loss can explain. */
 const REPEAT = { firstMs: 500, maxMs: 4000 };
 const STEADY_ATTEMPTS = 20;
+const steadyPauseMs = (attempts: number): number => backoffMs(REPEAT, attempts + 1 - STEADY_ATTEMPTS, 0);
+/** The pause for a request that several members send. Together they retransmit no more often than a single sender. */
+export const sharedPauseMs = (senders: number, attempts: number): number =>
+  backoffMs({ ...REPEAT, firstMs: senders * REPEAT.firstMs }, attempts, 0);
 /**
  * When members fail or leave, requests stop waiting for their answers after this delay, ms. The delay lets us handle
  * many member changes in one batch. It also leaves time for the answer of a member that leaves in response to the
@@ -53,8 +57,8 @@ export interface AskRequest {
   readonly requestKind: number;
   readonly data: Uint8Array;
   readonly timeoutMs: number;
-  /** The attempts after which retransmission backs off. Default STEADY_ATTEMPTS. */
-  readonly steadyAttempts?: number;
+  /** The pause after this many unanswered attempts, ms. Default: steadyPauseMs(). */
+  readonly pauseMs?: (attempts: number) => number;
 }
 
 /** Result of the command `ask`. */
@@ -82,7 +86,7 @@ interface Ask {
   readonly silent: string[];
   readonly answers: MemberAnswer[];
   readonly timeoutMs: number;
-  readonly steadyAttempts: number;
+  readonly pauseMs: (attempts: number) => number;
   /** The deadline for answers. It is set only after the last request was sent. */
   endMs: number;
   readonly done: (result: AskResult) => void;
@@ -127,7 +131,7 @@ export class Asker {
    */
   ask(
     nowMs: number,
-    { to, requestKind, data, timeoutMs, steadyAttempts = STEADY_ATTEMPTS }: AskRequest,
+    { to, requestKind, data, timeoutMs, pauseMs = steadyPauseMs }: AskRequest,
     done: (result: AskResult | Error) => void,
   ): void {
     if (this.#asks.size >= this.#asksMax) {
@@ -138,7 +142,7 @@ export class Asker {
     const request = new ByteWriter(5 + data.length).u8(requestKind).u32(timeoutMs).bytes(data).finish();
     const waiting = new Map<string, MemberRef | undefined>(to.map((name) => [name, undefined]));
     const endMs = Number.POSITIVE_INFINITY;
-    const ask: Ask = { id, data: request, waiting, silent: [], answers: [], timeoutMs, steadyAttempts, endMs, done };
+    const ask: Ask = { id, data: request, waiting, silent: [], answers: [], timeoutMs, pauseMs, endMs, done };
     this.#asks.set(id, ask);
     this.#dropGone(ask);
     for (const name of waiting.keys()) this.#fresh.push({ ask, to: name, dueMs: nowMs });
@@ -204,7 +208,7 @@ export class Asker {
       this.onAnswer(ask.id, to, Uint8Array.of(OUTCOME.unable));
       return 0;
     }
-    const dueMs = nowMs + backoffMs(REPEAT, attempts + 2 - ask.steadyAttempts, 0);
+    const dueMs = nowMs + ask.pauseMs(attempts + 1);
     const at = this.#repeats.findLastIndex((other) => other.dueMs <= dueMs) + 1;
     this.#repeats.splice(at, 0, { ask, to, dueMs, attempts: attempts + 1 });
     return ask.data.length > PACKET_DATA_MAX ? STREAM_WEIGHT : 1;
