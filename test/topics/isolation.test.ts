@@ -326,3 +326,38 @@ it('members that leave at once are not reported as dead', LONG_SWEEP, async () =
   }
   expect(dead).toEqual([]);
 });
+
+describe('a delegate whose streams reach only the sender', () => {
+  /** Returns what the other receivers have heard, with each receiver in turn as that delegate. */
+  async function broadcastPastEach(bytes, count, ack) {
+    const results = [];
+    for (const victim of range(7)) {
+      const { sim, clusters } = await scene(8, PLAIN);
+      const [sender, ...others] = clusters;
+      const heard = others.map((cluster) => listen(sim, cluster, 't'));
+      sim.rule(({ kind, from, to }) =>
+        kind === 'stream' && from === `n${victim + 1}` && to !== 'n0' ? 'drop' : undefined,
+      );
+      for (const i of range(count)) {
+        void sender.broadcast(stamped(sim, i, bytes), { topic: 't', ack });
+        await sim.runAsync(20);
+      }
+      await sim.runAsync(15_000);
+      results.push(...heard.toSpliced(victim, 1));
+    }
+    return results;
+  }
+
+  it.each([
+    [16_000, 60],
+    [100_000, 20],
+  ])('makes nobody else miss a broadcast of %i B', LONG, async (bytes, count) => {
+    for (const { ids } of await broadcastPastEach(bytes, count, true))
+      expect(ids.sort((a, b) => a - b)).toEqual(range(count));
+  });
+
+  it('causes a gap wherever a broadcast without reports is missed', LONG, async () => {
+    for (const { ids, gaps } of await broadcastPastEach(16_000, 60, false))
+      expect(ids.length === 60 || gaps.length > 0).toBe(true);
+  });
+});

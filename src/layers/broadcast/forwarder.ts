@@ -253,7 +253,23 @@ export class Forwarder {
       return;
     }
     this.#noteAnswer(nowMs, task, from, attempt);
-    if (!task.isDone) this.#finishAnswered(nowMs, task, tally);
+    if (task.isDone) return;
+    if (this.isLong && !task.single) this.#resendToSilent(nowMs, task, tally.names);
+    this.#finishAnswered(nowMs, task, tally);
+  }
+
+  /**
+   * The origin sends its message directly to the members that a delegate reports as silent, because the fault may lie
+   * with the delegate's connections. The report does not wait for this.
+   */
+  #resendToSilent(nowMs: number, { interval, from }: Task, names: readonly string[]): void {
+    const { port, maySendLong } = this.#parts;
+    if (this.request || this.#message.origin !== port.self.name) return;
+    for (const name of new Set(names)) {
+      const member = port.find(name);
+      if (member && member !== port.self && !this.#isFar(member) && maySendLong(this.bytes))
+        this.#add(nowMs, [newTask(interval, from, member)], true);
+    }
   }
 
   #finishAnswered(nowMs: number, task: Task, tally: Tally): void {
