@@ -18,11 +18,7 @@ export async function packetFloorUs() {
   let received = 0;
   let notify = () => {};
   const handlers = {
-    take: () => {
-      received++;
-      return true;
-    },
-    packet: () => {},
+    packet: () => void received++,
     turn: () => notify(),
     error: (error) => {
       throw error;
