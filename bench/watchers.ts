@@ -1,6 +1,6 @@
 // `make watchers`: what writes cost an agent whose blocking queries watch other keys, and how its DNS fares meanwhile.
 // Exits with 1 when the agent takes more than a tenth of a core, or DNS's p99 is more than twice its idle value.
-// The lookups cost more than the writes, so the CPU time is measured both with and without them.
+// The lookups cost more than the writes, so the CPU time is judged without them. The p99 is the median of three rounds.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -16,17 +16,18 @@ import { decode, encode } from 'dns-packet';
 import { freePort } from '../scripts/programs.mjs';
 import { integer } from '../src/cli/options.ts';
 import { cpuUsOf } from './cpu-time.ts';
-import { quantile } from './statistics.ts';
+import { median, quantile } from './statistics.ts';
 
 const CLI = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
 const [FOLDERS, KEYS_PER_FOLDER, WRITES_PER_SECOND] = [2000, 10, 10];
 const LOOKUP_PAUSE_MS = 5;
 const FILLED_AT_ONCE = 100;
+const ROUNDS = 3;
 const WARM_UP_MS = 3000;
 const [CORE_SHARE_MAX, P99_FACTOR_MAX] = [0.1, 2];
 
 const { seconds, dataDir } = new Command('make watchers')
-  .option('--seconds <count>', 'duration of each of the four phases', integer(1, 280), 15)
+  .option('--seconds <count>', 'duration of each of the four phases', integer(1, 280), 30)
   .option('--data-dir', 'the agent saves its keys')
   .parse()
   .opts<{ seconds: number; dataDir?: true }>();
@@ -67,8 +68,10 @@ async function inBatches(count: number, each: (i: number) => Promise<unknown>): 
     await Promise.all(Array.from({ length: Math.min(FILLED_AT_ONCE, count - from) }, (_, i) => each(from + i)));
 }
 
+type Round = Readonly<Record<'share' | 'p50' | 'p99', number>>;
+
 /** Looks the service up again and again. Returns the agent's share of a core, and the times of the lookups. */
-async function measure(pid: number, ms: number): Promise<{ share: number; p50: number; p99: number }> {
+async function measure(pid: number, ms: number): Promise<Round> {
   const [beganMs, beganUs, times] = [performance.now(), cpuUsOf([pid]), [] as number[]];
   while (performance.now() - beganMs < ms) {
     const answered = once(resolver, 'message', { signal: AbortSignal.timeout(10_000) });
@@ -90,6 +93,15 @@ async function measureAlone(pid: number, ms: number): Promise<number> {
   return (cpuUsOf([pid]) - beganUs) / 1000 / (performance.now() - beganMs);
 }
 
+async function measurePhase(pid: number): Promise<Round & { readonly alone: number }> {
+  await measure(pid, WARM_UP_MS);
+  const rounds: Round[] = [];
+  while (rounds.length < ROUNDS) rounds.push(await measure(pid, (1000 * seconds) / ROUNDS));
+  const medianOf = (field: keyof Round): number => median(rounds.map((round) => round[field]));
+  const alone = await measureAlone(pid, 1000 * seconds);
+  return { share: medianOf('share'), p50: medianOf('p50'), p99: medianOf('p99'), alone };
+}
+
 let writer: NodeJS.Timeout | undefined;
 try {
   const places = ['--bind', `127.0.0.1:${gossip}`, '--http', `${http}`, '--dns', `127.0.0.1:${dns}`];
@@ -99,8 +111,7 @@ try {
   await inBatches(FOLDERS * KEYS_PER_FOLDER, (i) => ask('PUT', `/v1/kv/app-${i % FOLDERS}/${i}`, 'x'.repeat(100)));
   resolver.connect(dns, '127.0.0.1');
   await once(resolver, 'connect');
-  await measure(pid, WARM_UP_MS);
-  const idle = { ...(await measure(pid, 1000 * seconds)), alone: await measureAlone(pid, 1000 * seconds) };
+  const idle = await measurePhase(pid);
 
   const watchers: Promise<unknown>[] = [];
   let [ended, writes] = [0, 0];
@@ -110,8 +121,7 @@ try {
     watchers[i].catch(() => undefined);
   });
   writer = setInterval(() => void ask('PUT', `/v1/kv/other/${writes % 100}`, `${writes++}`), 1000 / WRITES_PER_SECOND);
-  await measure(pid, WARM_UP_MS);
-  const loaded = { ...(await measure(pid, 1000 * seconds)), alone: await measureAlone(pid, 1000 * seconds) };
+  const loaded = await measurePhase(pid);
   clearInterval(writer);
   await Promise.all([ask('PUT', '/v1/kv/app-0/new', ''), watchers[0]]);
   if (ended !== 1) throw new Error(`${ended} blocking queries have ended, and only one had a change`);
@@ -122,7 +132,7 @@ try {
   const rows = { idle, [`${FOLDERS} blocking queries, ${WRITES_PER_SECOND} writes a second`]: loaded };
   for (const [name, { alone, share, p50, p99 }] of Object.entries(rows))
     console.log(`| ${name} | ${percent(alone)} | ${percent(share)} | ${p50.toFixed(2)} ms | ${p99.toFixed(2)} ms |`);
-  if (loaded.share > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
+  if (loaded.alone > CORE_SHARE_MAX || loaded.p99 > P99_FACTOR_MAX * idle.p99) {
     console.log(`\nMISSED: at most ${100 * CORE_SHARE_MAX} % of a core, and ${P99_FACTOR_MAX} times the idle p99`);
     process.exitCode = 1;
   }

@@ -1,15 +1,20 @@
 // Failure detection on sockets, beside the simulator and memberlist. Each run is a process of its own.
 //
 //   make detection ARGS="--nodes 5,100 --runs 3"      --write puts the result into docs/performance.md
+//
+// Exits with 1 after a false or a missing dead declaration, or when one failure takes a second to be known. --gate
+// runs only that claim, at the largest size.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
-import type { LoadTestReport } from '../../src/loadtest/report.ts';
+import { type LoadTestReport, problemOf } from '../../src/loadtest/report.ts';
 import { median } from '../statistics.ts';
 
 /** memberlist runs up to this size. Each of its members needs over a kilobyte for each other one. */
 const PEER_NODES_MAX = 1000;
+/** The limit for the median p99 of a single failure, ms. */
+const SINGLE_MS_MAX = 1000;
 const IDLE_NODES = 100;
 const PEER = resolve('out/bench/memberlist-pool');
 
@@ -21,6 +26,7 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '5,100,1000,10000' },
     'js-nodes': { type: 'string', default: '5000' },
     runs: { type: 'string', default: '5' },
+    gate: { type: 'boolean' },
     write: { type: 'boolean' },
   },
 });
@@ -34,8 +40,17 @@ function reportOf<T extends Outcome>(program: string, args: readonly (string | n
   return report;
 }
 
+function miss(text: string): void {
+  console.error(`MISSED: ${text}`);
+  process.exitCode = 1;
+}
+
 function loadTest(nodes: number, ...args: (string | number)[]): LoadTestReport {
-  return reportOf(process.execPath, ['dist/cli/main.js', 'loadtest', '--json', '-', '--nodes', nodes, ...args]);
+  const flags = ['--nodes', nodes, ...args];
+  const report = reportOf<LoadTestReport>(process.execPath, ['dist/cli/main.js', 'loadtest', '--json', '-', ...flags]);
+  const problem = problemOf(report);
+  if (problem !== undefined) miss(`${flags.join(' ')}: ${problem}`);
+  return report;
 }
 
 function text(value: number): string {
@@ -53,12 +68,16 @@ function peerCell(peer: PeerReport): string {
 }
 
 /** The time depends on where in a heartbeat's interval the failure falls, so each run has its own seed. */
-function runsOf(nodes: number, ...args: (string | number)[]): LoadTestReport[] {
-  return Array.from({ length: Number(values.runs) }, (_, i) => loadTest(nodes, '--seed', i + 1, ...args));
+function runsOf(nodes: number, killed: number, backend: string): LoadTestReport[] {
+  const flags = ['--kill', killed, '--keys', '--backend', backend];
+  const runs = Array.from({ length: Number(values.runs) }, (_, i) => loadTest(nodes, '--seed', i + 1, ...flags));
+  const p99 = median(runs.map(p99Of));
+  if (killed === 1 && p99 >= SINGLE_MS_MAX) miss(`1 of ${nodes}: p99 ${text(p99)}, expected below ${SINGLE_MS_MAX} ms`);
+  return runs;
 }
 
 function rowOf(nodes: number, killed: number, peer?: PeerReport, backend = 'native'): string {
-  const runs = runsOf(nodes, '--kill', killed, '--keys', '--backend', backend);
+  const runs = runsOf(nodes, killed, backend);
   const cells = [
     `${text(killed)} of ${text(nodes)}${backend === 'js' ? ', `--backend js`' : ''}`,
     `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`,
@@ -78,8 +97,14 @@ function idleLine({ idlePackets, idleBytes }: PeerReport): string {
   );
 }
 
-execFileSync('go', ['build', '-o', PEER, '.'], { cwd: 'bench/drivers/memberlist-pool', stdio: 'inherit' });
 const sizes = values.nodes.split(',').map(Number);
+const largest = Math.max(...sizes);
+if (values.gate) {
+  runsOf(largest, 1, 'native');
+  process.exit();
+}
+
+execFileSync('go', ['build', '-o', PEER, '.'], { cwd: 'bench/drivers/memberlist-pool', stdio: 'inherit' });
 const lines = [
   `| killed | hearsay, p99 in ms: median / worst of ${values.runs} runs | simulated | memberlist, LAN preset | live members that hearsay declared dead | memory of all |`,
   '|---|---:|---:|---:|---:|---:|',
@@ -90,7 +115,6 @@ for (const nodes of sizes) {
   lines.push(rowOf(nodes, 1, peer));
   if (peer && nodes === IDLE_NODES) idle.push('', idleLine(peer));
 }
-const largest = Math.max(...sizes);
 if (largest >= 200) for (const share of [0.01, 0.1]) lines.push(rowOf(largest, Math.round(largest * share)));
 const jsNodes = Math.min(largest, Number(values['js-nodes']));
 lines.push(rowOf(jsNodes, Math.ceil(jsNodes / 100), undefined, 'js'));

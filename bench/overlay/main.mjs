@@ -47,7 +47,8 @@ const GATES = [
   ['B6', READING.probed, [undefined, 0.02, 0.02]],
   ['B7', READING.known, [15, 20, 25]],
   ['B7', READING.knownLoss, [30, 50, 70]],
-  ['B7', READING.knownKilled, [100, 120, 150]],
+  // A member that is not yet declared dead gets a second to answer, because it may only be delayed (broadcast-3).
+  ['B7', READING.knownKilled, [1100, 1100, 1100]],
   ['', READING.long, [1.1]],
   ['H1', PARTIAL_READING.groups, [1, 1, 1]],
   ['H1', PARTIAL_READING.clustering, [0.4, 0.1, 0.06]],

@@ -285,7 +285,7 @@ export class LoadThread {
 
   restart(indices: readonly number[], seed: number): void {
     for (const index of indices) {
-      this.#tally.restarted(index, this.#nodes[0]?.engine.member(nameOf(index))?.incarnation);
+      this.#tally.restarted(index, this.#incarnationOf(index));
       const node = this.#byIndex[index];
       if (!node) continue;
       const started = this.#startEngine(index, 1 + seed, this.#makeKernels(index, 1 + seed, node.kernels));
@@ -316,7 +316,7 @@ export class LoadThread {
   setFault(fault: Fault | undefined): void {
     this.#faults.set(fault);
     this.#heartbeats.isBypassed = fault !== undefined;
-    this.#tally.expect(fault);
+    this.#tally.expect(fault, (index) => this.#incarnationOf(index));
   }
 
   /** Makes the node with this index broadcast a message. Does nothing when the node belongs to another thread. */
@@ -376,6 +376,10 @@ export class LoadThread {
     this.#stopHeartbeats?.();
     for (const { driver } of this.#nodes) driver.stop();
     await this.#sockets.close();
+  }
+
+  #incarnationOf(index: number): number | undefined {
+    return this.#nodes[0]?.engine.member(nameOf(index))?.incarnation;
   }
 
   /** Integer ms since the start of the thread. */

@@ -135,7 +135,7 @@ class SimulatedFleet implements Stage {
   restart(indices: readonly number[]): void {
     this.#killedNodes.restart(indices);
     for (const index of indices) {
-      this.#tally.restarted(index, this.#simulation.node(nameOf(0)).engine.member(nameOf(index))?.incarnation);
+      this.#tally.restarted(index, this.#incarnationOf(index));
       this.#before.delete(nameOf(index));
       this.#simulation.restart(nameOf(index));
       const peers = Array.from({ length: PEERS }, () => this.#simulation.node(nameOf(this.#prng.below(this.nodes))));
@@ -163,7 +163,7 @@ class SimulatedFleet implements Stage {
     this.#undo?.();
     this.#undo = undefined;
     this.#faults.set(fault);
-    this.#tally.expect(fault);
+    this.#tally.expect(fault, (index) => this.#incarnationOf(index));
     if (fault === undefined) return;
     const names = Array.from({ length: this.nodes }, (_, index) => nameOf(index));
     if (fault.kind === 'loss') this.#undo = this.#simulation.rule(lossAt(names, fault.ratio));
@@ -205,6 +205,10 @@ class SimulatedFleet implements Stage {
       const { min, max } = viewOf([{ view: this.#viewSizes }]);
       return min === live && max === live;
     });
+  }
+
+  #incarnationOf(index: number): number | undefined {
+    return this.#simulation.node(nameOf(0)).engine.member(nameOf(index))?.incarnation;
   }
 
   #addNodes(): void {

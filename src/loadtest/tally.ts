@@ -25,6 +25,8 @@ export class Tally {
   #faulty: ReadonlySet<number> = new Set();
   /** Where a partition has divided the nodes. Each side has to declare the other dead. */
   #border = 0;
+  /** The incarnation of each node when the partition healed. Declarations about these may still be on their way. */
+  #healedIncarnations: Uint32Array | undefined;
   /** For each restarted node, the last incarnation of the process that was killed. */
   readonly #endedIncarnations = new Map<number, number>();
   /**
@@ -55,9 +57,11 @@ export class Tally {
   }
 
   /** Declarations that this fault causes are no false positives, also when they arrive after its end. */
-  expect(fault: Fault | undefined): void {
+  expect(fault: Fault | undefined, incarnationOf: (node: number) => number | undefined): void {
     if (fault?.kind === 'some') this.#faulty = new Set(fault.nodes);
-    else if (fault?.kind === 'partition') this.#border = fault.border;
+    else if (fault?.kind === 'partition') [this.#border, this.#healedIncarnations] = [fault.border, undefined];
+    else if (this.#border > 0)
+      this.#healedIncarnations ??= Uint32Array.from(this.#firsts, (_, node) => incarnationOf(node) ?? 1);
   }
 
   restarted(node: number, endedIncarnation = 1): void {
@@ -130,7 +134,8 @@ export class Tally {
     if (this.#firsts[subject] === -1 || !this.isKilled(subject)) this.#onDeclared(subject);
     if (!this.isKilled(subject)) {
       if (this.#faulty.has(observer) || this.#faulty.has(subject)) return;
-      if (observer < this.#border !== subject < this.#border) return;
+      const isAcross = observer < this.#border !== subject < this.#border;
+      if (isAcross && incarnation <= (this.#healedIncarnations?.[subject] ?? incarnation)) return;
       if (incarnation <= (this.#endedIncarnations.get(subject) ?? -1)) return;
       this.falsePositives++;
       if (this.#accused.size < ACCUSED_MAX) this.#accused.add(subject);

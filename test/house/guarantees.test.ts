@@ -20,21 +20,28 @@ function problemsOf(page: string, tests: string): string[] {
   ];
 }
 
-const sources = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.test.ts'))
-  .map((file) => readText(`test/${file}`));
+const files = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' }).filter((file) =>
+  file.endsWith('.test.ts'),
+);
+const sourceOf = (file: string): string => readText(`test/${file}`);
+/** Only `make interop` can test these. They need PostgreSQL with a standby, a core of their own, and the git history. */
+const INTEROP_ONLY = ['actor-11', 'broadcast-8', 'release-3'];
 
 it('each guarantee has a test, and each id that a test names exists', () => {
-  expect(problemsOf(readText('docs/guarantees.md'), sources.join('\n'))).toEqual([]);
+  expect(problemsOf(readText('docs/guarantees.md'), files.map(sourceOf).join('\n'))).toEqual([]);
 });
 
 it('each guarantee has a test that `make test` runs', () => {
-  const short = sources
+  const short = files
+    .filter((file) => !file.startsWith('interop'))
+    .map(sourceOf)
     // Vitest would take the tag in this pattern for one of this file, without the brackets.
     .filter((source) => !/^\/\/ @module-ta[g] long$/m.test(source))
     .flatMap((source) => source.split(/(?<!\/\/.*\n)^(?=(?: *\/\/.*\n)* *(?:it|test)[.(])/m))
     .filter((test) => !/\bLONG(_SWEEP)?,/.test(test));
-  expect(problemsOf(readText('docs/guarantees.md'), short.join('\n'))).toEqual([]);
+  expect(problemsOf(readText('docs/guarantees.md'), short.join('\n')).sort()).toEqual(
+    INTEROP_ONLY.map((id) => `no test: ${id}`),
+  );
 });
 
 it('the check finds prose, a missing test, a repeated id and an unknown id', () => {

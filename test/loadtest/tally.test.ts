@@ -20,3 +20,12 @@ test('a partition excuses only the declarations across it', () => {
   for (const subject of [1, 2, 3]) tally.count(0, dead(subject), 600);
   expect(tally.counts.accused).toEqual([1]);
 });
+
+test('a healed partition excuses no declaration about a node that has returned', () => {
+  const tally = new Tally(4);
+  tally.expect({ kind: 'partition', border: 2 });
+  tally.expect(undefined, () => 3);
+  tally.count(0, dead(2, 3), 600);
+  tally.count(0, dead(3, 4), 600);
+  expect(tally.counts.accused).toEqual([3]);
+});
