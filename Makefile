@@ -3,11 +3,12 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs kv-soak maps many-maps shards-day sim-speed quick test test-long test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls pubsub socket-io isolation actors alarms watchers platforms papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native sanitizers attack interop chaos record-release release-check clean
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
 ARGS ?=
 SEED ?= 1
 SEEDS ?= 200
+MINUTES ?= 10
 TAGS ?= !long
 # Prints the slowest tests, failures and a summary; in a terminal also a dot for each test.
 VITEST = $(NODE_TS) node_modules/vitest/vitest.mjs run --reporter=./scripts/slowest-tests.ts --reporter=$$([ -t 2 ] && echo dot || echo minimal)
@@ -34,7 +35,13 @@ bench: build ## Compare with memberlist and plain JavaScript, measure the kernel
 sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its invariants
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)
 
-help: ## List the targets
+# `make help` shows these.
+MAIN := gossip membership anti-entropy loadtest bench sim quick test format search release-check figures help-all
+
+help: ## List the main targets
+	@for target in $(MAIN); do sed -n "s/^$$target:.*## /$$(printf '  make %-14s' $$target) /p" $(MAKEFILE_LIST); done
+
+help-all: ## List all targets
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ More demonstrations
@@ -63,27 +70,26 @@ datacenters: build ## One cluster in three datacenters: a crash, a zone cut off,
 
 ##@ Build and test
 
-quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed
-	@$(NODE_TS) scripts/quick.mjs
+quick: $(INSTALLED) native ## Before a commit: types, lint and the short tests of what you changed (BASE=commit: since then)
+	@$(NODE_TS) scripts/checks/main.ts commit $(ARGS)
 
 test: build ## Build, check, and run the short tests, which cover each guarantee
 ifdef ARGS
 	@$(MAKE) --no-print-directory check
 	@$(VITEST) $(ARGS)
 else
-	@$(MAKE) --no-print-directory -j2 test-pure test-system
+	@$(MAKE) --no-print-directory -j3 check test-pure test-system
 endif
 
 test-long: build ## Run the tests that `make test` leaves out: trials, large clusters, the command line, the package
-	@$(MAKE) --no-print-directory -j2 -o check test-pure test-system TAGS=long
+	@$(MAKE) --no-print-directory -j2 test-pure test-system TAGS=long
 
 # The tests in virtual time take the processors while the others wait for sockets and processes.
 # Both runs would write one cache of durations, and the others need it more, to start their longest files first.
 test-pure:
 	@$(VITEST) --project=pure --no-cache --tags-filter='$(TAGS)'
 
-# A test packs the package and rewrites package.json for that, so the check comes first.
-test-system: check
+test-system:
 	@$(VITEST) --project='!pure' --tags-filter='$(TAGS)'
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
@@ -103,6 +109,9 @@ interop: build ## Run against real peers: serf agents and a Go program on member
 chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
 	@$(NODE_TS) scripts/chaos/main.ts $(ARGS)
 
+search: $(INSTALLED) ## Look for bugs with new seeds, at the lowest priority in a copy of the last commit (MINUTES=10)
+	@nice -n 19 $(NODE_TS) scripts/search/main.ts --minutes $(MINUTES) $(ARGS)
+
 sim-swarm: build ## Run many simulated clusters on all CPU cores (SEEDS=200)
 	@node dist/cli/main.js sim-swarm --seeds $(SEEDS) $(ARGS)
 
@@ -121,6 +130,9 @@ sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simu
 fuzz: build ## Ten million seeded mutations of packets and streams
 	@node scripts/fuzz.mjs $(ARGS)
 
+fuzz-long: build ## The long run of both fuzzers: a hundred million inputs, in rounds; goes on where it was stopped
+	@$(NODE_TS) scripts/fuzz-long.ts $(ARGS)
+
 fuzz-native: $(INSTALLED) ## Fuzz the C++ kernels under ASan and UBSan, a minute each (clang, else g++)
 	@node scripts/fuzz-native.mjs $(ARGS)
 
@@ -133,23 +145,27 @@ attack: build ## Attack a working cluster: what each attacker spends, what the c
 sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their full form
 	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
 
-smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer
-	@for kind in '' --maps --zones --cuts --changes --detector --overload --messages --chaos --shards --actors; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
+smoke: build ## Short runs of what the tests leave out: some kinds of trial, mixed releases, the fuzzer
+	@for kind in --maps --zones --cuts --changes --detector --messages --chaos; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
 	@if git cat-file -e d7fbcc63 2>/dev/null; then $(NODE_TS) scripts/sim/mixed.ts d7fbcc63 --seeds 1 --only maps,shards; \
 	else echo 'SKIPPED the mixed trials: d7fbcc63 is not in the history here'; fi
-	@node scripts/plant-bugs.mjs --seeds 20 --only weak-refutation,believed-accusations
 	@node scripts/fuzz.mjs --count 100000 --seed 1
 
 coverage: build ## Report in coverage/ which lines of src/ the tests run in their own process (ARGS picks tests)
 	@$(VITEST) --coverage $(ARGS)
 
-test-all-nodes: build ## Run the tests on Node 20, 22 and 24
-	@node scripts/test-all-nodes.mjs $(ARGS)
+test-all-nodes: build ## Run the tests on Node 20, 22 and 24 (ARGS="--only 22")
+	@args=" $${ARGS:-}"; majors='20 22 24'; failed=0; only=' --only ([0-9]+)'; \
+	if [[ $$args =~ $$only ]]; then majors=$${BASH_REMATCH[1]}; args=$${args/"$${BASH_REMATCH[0]}"}; fi; \
+	for major in $$majors; do eval scripts/on-node.sh $$major node_modules/.bin/vitest run "$$args" || failed=1; done; exit $$failed
 
 test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, emulated (Debian on x64)
 	@node scripts/test-arm64.mjs
 
 ##@ Measurements
+
+figures: ## Measure the tables of docs/performance.md whose feature has changed (ARGS=--list)
+	@scripts/checks/run.sh figures $(ARGS)
 
 calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
 	@$(NODE_TS) bench/calls/main.ts $(ARGS)
@@ -175,7 +191,7 @@ alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, a
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
-watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (90 s; ARGS=--data-dir)
+watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (3 minutes; ARGS=--data-dir)
 	@$(NODE_TS) bench/watchers.ts $(ARGS)
 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
@@ -236,8 +252,8 @@ platforms: build ## The packed package on Windows under Wine and on arm64 under 
 	@node scripts/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
 	@CI=true node scripts/interop.mjs platforms
 
-release-check: build ## What a release must pass beside .ci/run: the full sweeps, the long suites, other platforms (several hours)
-	@scripts/release-check.sh $(ARGS)
+release-check: ## What a release must pass beside .ci/run. A second run resumes (ARGS=--list)
+	@scripts/checks/run.sh release $(ARGS)
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres

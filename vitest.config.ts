@@ -82,7 +82,6 @@ export default defineConfig({
     retry: 0,
     passWithNoTests: false,
     tags: [
-      { name: 'slow', description: 'Files that take more than a second. `make quick` leaves them out.' },
       { name: 'long', description: 'Tests that `make test` leaves to `make test-long`.' },
       { name: 'sweep', description: 'Tests with a full form, which `make sweeps` runs.' },
     ],

@@ -6,12 +6,14 @@ import { Cluster } from 'hearsay';
 import { type Actors, actors, type PostgresPool, postgresStore } from 'hearsay/actors';
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { startPostgres } from '../scripts/postgres.ts';
+import { sized } from './size.ts';
 import { median } from './statistics.ts';
 
 const IN_FLIGHT = 64;
-const ROUNDS = 3;
-const ROUND_MS = 1500;
-const IDLE_MS = 30_000;
+const ROUNDS = sized(3, 1);
+const ROUND_MS = sized(1500, 20);
+const IDLE_MS = sized(30_000, 1000);
+const MANY_KEYS = sized(1_000_000, 100);
 const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (counter: { n: number }) => ++counter.n } };
 
 type Counters = Actors<typeof COUNTERS.methods>;
@@ -87,15 +89,15 @@ async function growth(cluster: Cluster): Promise<string> {
   ];
   await Promise.all([small.shards.settled(), large.shards.settled()]);
   const empty = heapMegabytes();
-  await touchAll(increments(large), 1_000_000);
-  await touchAll(increments(small), 100_000);
+  await touchAll(increments(large), MANY_KEYS);
+  await touchAll(increments(small), MANY_KEYS / 10);
   const full = heapMegabytes();
-  const [few = 0, many = 0] = await compare([increments(small), 100_000], [increments(large), 1_000_000]);
+  const [few = 0, many = 0] = await compare([increments(small), MANY_KEYS / 10], [increments(large), MANY_KEYS]);
   await sleep(1.3 * IDLE_MS);
   const comparison = many >= few ? 'no longer than' : `${(few / many).toFixed(1)} times as long as`;
   return (
-    `Without a store, a call to a random key takes ${count(1e6 / many)} µs among 1,000,000 actors, which is ` +
-    `${comparison} among 100,000. With both sets the heap grows from ${count(empty)} to ` +
+    `Without a store, a call to a random key takes ${count(1e6 / many)} µs among ${count(MANY_KEYS)} actors, which is ` +
+    `${comparison} among ${count(MANY_KEYS / 10)}. With both sets the heap grows from ${count(empty)} to ` +
     `${count(full)} MB, and is ${count(heapMegabytes())} MB after \`idleMs\`.`
   );
 }

@@ -15,20 +15,21 @@ import {
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { type PostgresServer, startPostgres } from '../scripts/postgres.ts';
 import { startProxy } from '../scripts/postgres-proxy.ts';
+import { sized } from './size.ts';
 import { median } from './statistics.ts';
 
-const SINGLES = 300;
+const SINGLES = sized(300, 3);
 const SINGLE_PAUSE_MS = 50;
-const BURST = 10_000;
+const BURST = sized(10_000, 20);
 /** A burst whose handlers each make a query on the store's pool. */
-const QUERYING = { alarms: 4000, queryMs: 50 };
-const SWITCHOVER_MS = 4000;
+const QUERYING = { alarms: sized(4000, 10), queryMs: 50 };
+const SWITCHOVER_MS = sized(4000, 200);
 const CALL_PAUSE_MS = 50;
-const PENDING = 1_000_000;
-const ROUNDS = 3;
+const PENDING = sized(1_000_000, 100);
+const ROUNDS = sized(3, 1);
 /** Time to set the alarms of a round before the first is due. It is above what a host keeps in memory. */
-const LEAD_MS = 6000;
-const IDLE_MS = 10_000;
+const LEAD_MS = sized(6000, 1000);
+const IDLE_MS = sized(10_000, 100);
 const POLL_MS = 20;
 
 const methods = {

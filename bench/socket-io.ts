@@ -11,10 +11,11 @@ import { freePort } from '../scripts/programs.mjs';
 import { Project, type Remote, run, type Untyped } from '../test/interop/adapters/project.ts';
 import { stopChild } from '../test/interop/children.ts';
 import { cpuUsOf } from './cpu-time.ts';
+import { sized } from './size.ts';
 import { median } from './statistics.ts';
 
 /** The contenders take turns, and each figure is the median of its rounds. */
-const ROUNDS = 3;
+const ROUNDS = sized(3, 1);
 const PAYLOAD_BYTES = 100;
 /** A load that has not arrived after this time counts as lost, ms. */
 const LIMIT_MS = 60_000;
@@ -24,11 +25,11 @@ interface Load {
   /** 0: as fast as the server can emit. */
   readonly perSecond: number;
 }
-const WARM_UP: Load = { events: 20_000, perSecond: 10_000 };
+const WARM_UP: Load = { events: sized(20_000, 10), perSecond: 10_000 };
 const LOADS = {
-  light: { events: 300, perSecond: 50 },
-  steady: { events: 40_000, perSecond: 10_000 },
-  flood: { events: 60_000, perSecond: 0 },
+  light: { events: sized(300, 10), perSecond: 50 },
+  steady: { events: sized(40_000, 10), perSecond: 10_000 },
+  flood: { events: sized(60_000, 10), perSecond: 0 },
 } as const satisfies Record<string, Load>;
 
 interface Result {

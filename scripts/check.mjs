@@ -1,11 +1,11 @@
 // Checks the sources without running them: types, lint and format, for TypeScript and C++. Biome
 // checks every file but the exceptions in biome.json. Types are checked in the source, and not in tests.
 //
-//   node scripts/check.mjs [--fix]
+//   node scripts/check.mjs [--fix] [FILE...]      with files, only what they can have broken
 //
 // There is no separate lint for C++: the addon is built with -Wall -Wextra -Werror
 // (scripts/build-native.mjs).
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,6 +14,10 @@ import { runNode } from './run.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const require = createRequire(import.meta.url);
 const fix = process.argv.includes('--fix');
+
+const changed = process.argv.slice(2).filter((argument) => argument !== '--fix');
+const isWhole = changed.length === 0 || changed.some((file) => /^(biome|package|tsconfig).*\.json$/.test(file));
+const touches = (pattern) => isWhole || changed.some((file) => pattern.test(file));
 
 const bin = (pkg, path) => join(dirname(require.resolve(`${pkg}/package.json`)), path);
 
@@ -49,15 +53,20 @@ function types(title, project) {
 }
 
 const biome = bin('@biomejs/biome', 'bin/biome');
-const jobs = fix
-  ? [() => run('biome', [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
-  : [
-      types('types of src', '.'),
-      types('types of bench, examples and scripts', 'tsconfig.tools.json'),
-      types('types of the dashboard', 'src/dashboard'),
-      () => run('biome', [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
-      clangFormat,
-    ];
+const linted = isWhole ? ['.'] : changed.filter((file) => existsSync(join(root, file)));
+const lint = [...(fix ? ['check', '--write'] : ['ci', '--error-on-warnings']), '--colors=off'];
+const typeChecks = [
+  // The project of the tools includes src/.
+  touches(/^(bench|examples|scripts)\/|^vitest/)
+    ? types('types of src, bench, examples and scripts', 'tsconfig.tools.json')
+    : touches(/^src\//) && types('types of src', '.'),
+  touches(/^src\/(dashboard|agent)\//) && types('types of the dashboard', 'src/dashboard'),
+];
+const jobs = [
+  ...(fix ? [] : typeChecks),
+  linted.length > 0 && (() => run('biome', [biome, ...lint, '--no-errors-on-unmatched', ...linted])),
+  touches(/^native\/|^\.clang-format/) && clangFormat,
+].filter(Boolean);
 
 let failed = 0;
 for (const result of await Promise.all(jobs.map((job) => job()))) {

@@ -1,11 +1,13 @@
 // `make sanitizers`: runs the tests of the addon with a build under AddressSanitizer and UndefinedBehaviorSanitizer.
-// Unlike the fuzz targets, they cover the bindings and the sockets. Linux with g++. Arguments select other tests.
+// Unlike the fuzz targets, they cover the bindings and the sockets. Linux with g++. Arguments select other tests,
+// and --build only compiles.
 //
 // The loader has fixed paths, so the tests run in a copy of the project that has the instrumented addon.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { newestChange } from './newest.mjs';
 
 const COPIED = [
   ...['dist', 'modules', 'native/test', 'scripts', 'src', 'test'],
@@ -27,19 +29,27 @@ const SANITIZED = [
   '-fno-sanitize-recover=all',
   '-fno-omit-frame-pointer',
 ];
+const ADDON = 'out/sanitizers/hearsay.node';
+
+if (newestChange(ADDON) < newestChange('native', 'scripts/sanitizers.ts', 'package-lock.json')) {
+  mkdirSync(join(ADDON, '..'), { recursive: true });
+  const flags = readFileSync('native/flags.txt', 'utf8').trim().split('\n');
+  const includes = ['node-addon-api', 'node-api-headers/include'].flatMap((path) => [
+    '-isystem',
+    `node_modules/${path}`,
+  ]);
+  execFileSync(CXX, [...flags, ...SANITIZED, ...includes, '-fPIC', '-shared', 'native/addon.cpp', '-o', ADDON], {
+    stdio: 'inherit',
+  });
+}
+if (process.argv.includes('--build')) process.exit(0);
 
 const copy = mkdtempSync(join(tmpdir(), 'hearsay-sanitizers-'));
 process.once('exit', () => rmSync(copy, { recursive: true, force: true }));
 for (const path of COPIED) cpSync(path, join(copy, path), { recursive: true, preserveTimestamps: true });
 symlinkSync(resolve('node_modules'), join(copy, 'node_modules'));
 
-const addon = join(copy, 'out/cmake/Release/hearsay.node');
-mkdirSync(join(addon, '..'), { recursive: true });
-const flags = readFileSync('native/flags.txt', 'utf8').trim().split('\n');
-const includes = ['node-addon-api', 'node-api-headers/include'].flatMap((path) => ['-isystem', `node_modules/${path}`]);
-execFileSync(CXX, [...flags, ...SANITIZED, ...includes, '-fPIC', '-shared', 'native/addon.cpp', '-o', addon], {
-  stdio: 'inherit',
-});
+cpSync(ADDON, join(copy, 'out/cmake/Release/hearsay.node'));
 
 // Reports go to files, because a test may expect a child process to fail, or may not read its output.
 const reports = join(copy, 'reports');

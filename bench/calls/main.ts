@@ -3,12 +3,13 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { sized } from '../size.ts';
 import { median } from '../statistics.ts';
 import { CONTENDERS } from './contenders.ts';
 import type { Load, Reading } from './process.ts';
 
-const ROUNDS = 5;
-const ROUND_MS = 1500;
+const ROUNDS = sized(5, 1);
+const ROUND_MS = sized(1500, 20);
 const LOADS: Readonly<Record<string, Load>> = {
   '64 in flight, 100 B': { inFlight: 64, bytes: 100, ms: ROUND_MS },
   '64 in flight, 4 KiB': { inFlight: 64, bytes: 4096, ms: ROUND_MS },

@@ -8,9 +8,10 @@ import { parseArgs } from 'node:util';
 import { Lan } from '../../scripts/chaos/lan.ts';
 import type { Scope } from '../../scripts/chaos/member.ts';
 import { NamespaceTestbed } from '../../scripts/chaos/namespace-testbed.ts';
-import { makeProject, pack } from '../../scripts/chaos/project.ts';
+import { makeProject } from '../../scripts/chaos/project.ts';
 import { form, within } from '../../scripts/chaos/scenario.ts';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { pack } from '../../scripts/pack.ts';
 import { ChaosRun } from '../../src/sim/chaos/run.ts';
 import { quantile } from '../statistics.ts';
 
@@ -119,7 +120,7 @@ async function rotationMs(testbed: NamespaceTestbed): Promise<number> {
 const { values } = parseArgs({ options: { write: { type: 'boolean' }, fault: { type: 'string', default: '' } } });
 const scratch = mkdtempSync(join(tmpdir(), 'hearsay-isolation-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-const project = await makeProject(scratch, pack(scratch));
+const project = await makeProject(scratch, pack(scratch).tarball);
 const lines = [
   `| one receiver has | ${LOAD.topics.map((topic) => `${topic} B`).join(' | ')} | RSS growth: sender / receiver |`,
   `|---|${'--:|'.repeat(LOAD.topics.length + 1)}`,

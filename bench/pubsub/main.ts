@@ -10,15 +10,16 @@ import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
+import { sized } from '../size.ts';
 import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
 
 /** The pause before a round, in which the previous contender's retransmissions and compilations end. */
-const SETTLE_MS = 150;
-const ROUND_MS = 800;
+const SETTLE_MS = sized(150, 10);
+const ROUND_MS = sized(800, 50);
 /** Rounds that do not count. V8 needs some thousand messages to compile their path, as in any running service. */
-const WARM_UP_ROUNDS = 4;
+const WARM_UP_ROUNDS = sized(4, 1);
 /** A round that has not ended after this time has lost a message, ms. */
 const LIMIT_MS = 60_000;
 

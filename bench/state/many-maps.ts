@@ -3,13 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, type ClusterMap } from 'hearsay';
+import { sized } from '../size.ts';
 
-const SIZES = [10, 100, 1000];
+const SIZES = sized([10, 100, 1000], [3]);
 /** The comparisons that follow the opening of a map end within this time. */
-const SETTLE_MS = 3000;
+const SETTLE_MS = sized(3000, 100);
 /** The time for which the maps rest before the writes. */
-const REST_MS = 60_000;
-const WRITES = 2000;
+const REST_MS = sized(60_000, 100);
+const WRITES = sized(2000, 10);
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();

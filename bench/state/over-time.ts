@@ -8,8 +8,9 @@ import { integer } from '../../src/cli/options.ts';
 import type * as Sim from '../../src/sim/index.ts';
 import type { ReplicatedMap } from '../../src/state/replicated-map.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { sized } from '../size.ts';
 
-const HOUR_MS = 3_600_000;
+const HOUR_MS = sized(3_600_000, 10_000);
 const SESSION = { everyMs: 2000, ttlMs: 600_000 } as const;
 const DEPLOY_MS = 6 * HOUR_MS;
 /** Membership is slowed down, because a week of heartbeats takes long and does not concern the maps. */
@@ -76,7 +77,7 @@ function cluster(members: number, seed: number, zones = 0): { sim: Sim.Simulatio
 /** All of 60 members have one map, and 24 a second, of which three open it late. Each of the 24 writes once. */
 function slowestWrite(zones: number): string {
   let slowestMs = 0;
-  for (let seed = 1; seed <= 5; seed++) {
+  for (let seed = 1; seed <= sized(5, 1); seed++) {
     const { sim, names } = cluster(60, seed, zones);
     for (const name of names) sim.map(name, 'common');
     const maps = names.slice(0, 21).map((name) => sim.map(name, 'rare'));
@@ -94,7 +95,8 @@ function slowestWrite(zones: number): string {
 }
 
 /** Each member overwrites a key of its own with the time. Staleness is the mean age of the values that all read. */
-function steadyWriters(members: number, perSecond: number): string {
+function steadyWriters(writers: number, perSecond: number): string {
+  const members = sized(writers, 3);
   const { sim, names } = cluster(members, 1);
   const maps = names.map((name) => sim.map(name, 'm'));
   const ages: number[] = [];

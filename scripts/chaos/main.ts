@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { integer } from '../../src/cli/options.ts';
 import { ChaosRun } from '../../src/sim/chaos/run.ts';
+import { pack } from '../pack.ts';
 import { BUGS } from '../plant-bugs.mjs';
 import { Lan } from './lan.ts';
 import { whyNoNamespaces } from './namespace.ts';
 import { NamespaceTestbed } from './namespace-testbed.ts';
-import { makeProject, pack, packWithBug, ROOT } from './project.ts';
+import { makeProject, packWithBug, ROOT } from './project.ts';
 import { randomScenario, type Scenario } from './scenario.ts';
 import { ACTORS } from './scenarios/actors.ts';
 import { ADDRESSES } from './scenarios/addresses.ts';
@@ -105,7 +106,10 @@ async function main(options: Options): Promise<number> {
   let passed = 0;
   try {
     const bug = BUGS.find(({ name }) => name === options.plant);
-    const project = await makeProject(scratch, options.package ?? (bug ? packWithBug(scratch, bug) : pack(scratch)));
+    const project = await makeProject(
+      scratch,
+      options.package ?? (bug ? packWithBug(scratch, bug) : pack(scratch).tarball),
+    );
     const work = async (queue: Scenario[]): Promise<void> => {
       for (let next = queue.shift(); next && !interrupt.signal.aborted; next = queue.shift())
         if (await play(next, project, seed, interrupt.signal)) passed++;

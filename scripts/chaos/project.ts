@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { pack } from '../pack.ts';
 import { type Bug, withBug } from '../plant-bugs.mjs';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -11,22 +12,12 @@ function npm(cwd: string, ...args: string[]): string {
   return execFileSync('npm', [...args, '--loglevel=error'], { cwd, encoding: 'utf8' });
 }
 
-/** Packs the checkout at `root` into `scratch`, and returns the path of the tarball. */
-export function pack(scratch: string, root: string = ROOT): string {
-  const output = npm(root, 'pack', `--pack-destination=${scratch}`);
-  return join(scratch, output.trim().split('\n').at(-1) as string);
-}
-
-/** Packs a copy of the checkout that has this bug. */
+/** Packs the checkout with this bug in it, and returns the path of the tarball. */
 export function packWithBug(scratch: string, bug: Bug): string {
-  const copy = join(scratch, 'planted');
-  const tracked = execFileSync('git', ['ls-files', '-z'], { cwd: ROOT, encoding: 'utf8' }).split('\0');
-  for (const path of [...tracked, 'out/cmake/Release/hearsay.node'])
-    if (path !== '' && existsSync(join(ROOT, path)))
-      cpSync(join(ROOT, path), join(copy, path), { preserveTimestamps: true });
-  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
-  writeFileSync(join(copy, bug.file), withBug(readFileSync(join(ROOT, bug.file), 'utf8'), bug));
-  return pack(scratch, copy);
+  return pack(scratch, (copy, run) => {
+    writeFileSync(join(copy, bug.file), withBug(readFileSync(join(ROOT, bug.file), 'utf8'), bug));
+    return run();
+  }).tarball;
 }
 
 /** Makes a project that has installed the tarball and has the member's program. Returns its folder. */

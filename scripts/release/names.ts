@@ -20,14 +20,23 @@ export function manifestOf(root: string): Manifest {
   return JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest;
 }
 
-export async function namesOf(root: string): Promise<string[]> {
+/** Returns the help of a command. */
+type Help = (words: readonly string[]) => string | Promise<string>;
+
+function helpFromProcess(root: string): Help {
+  const main = join(root, manifestOf(root).bin.hearsay);
+  const env = { ...process.env, NO_COLOR: '1' };
+  return async (words) => (await promisify(execFile)(process.execPath, [main, ...words, '--help'], { env })).stdout;
+}
+
+export async function namesOf(root: string, help: Help = helpFromProcess(root)): Promise<string[]> {
   const read = (file: string): string => (existsSync(join(root, file)) ? readFileSync(join(root, file), 'utf8') : '');
   const found = (kind: string, file: string, pattern: RegExp): string[] =>
     [...read(file).matchAll(pattern)].map(([, name]) => `${kind} ${name}`);
   // Other tests compare these documents with what the code does.
   const names = [
     ...(await exportsOf(root)),
-    ...(await commandsOf(join(root, manifestOf(root).bin.hearsay), [])),
+    ...(await commandsOf(help, [])),
     ...routesOf(read('docs/openapi.json')),
     ...found('setting', 'docs/agent.md', /^\| `([a-z]\w*)`[ |]/gm),
     ...found('setting', 'docs/agent.md', /`(?<=^These settings follow the rule: .*)(\w+)`/gm),
@@ -63,16 +72,15 @@ async function exportsOf(root: string): Promise<string[]> {
 }
 
 /** A command with its flags, and those below it, from its help. */
-async function commandsOf(main: string, words: readonly string[]): Promise<string[]> {
-  const env = { ...process.env, NO_COLOR: '1' };
-  const { stdout } = await promisify(execFile)(process.execPath, [main, ...words, '--help'], { env });
+async function commandsOf(help: Help, words: readonly string[]): Promise<string[]> {
+  const text = await help(words);
   const command = ['hearsay', ...words].join(' ');
-  const terms = [...stdout.matchAll(/^ {2}(\S+(?: \S+)*)(?: {2}|$)/gm)].map(([, term]) => term as string);
+  const terms = [...text.matchAll(/^ {2}(\S+(?: \S+)*)(?: {2}|$)/gm)].map(([, term]) => term as string);
   const flags = terms.filter((term) => term.startsWith('-')).flatMap((term) => term.match(/(?<!\S)--?[\w-]+/g) ?? []);
-  const hasCommands = /^Usage: .*\[command\]/.test(stdout);
+  const hasCommands = /^Usage: .*\[command\]/.test(text);
   const below = hasCommands ? terms.flatMap((term) => /^(?!help\b|hearsay\b)[a-z][\w-]*/.exec(term) ?? []) : [];
   const names = [`command ${command}`, ...flags.map((flag) => `flag ${command} ${flag}`)];
-  for (const word of below) names.push(...(await commandsOf(main, [...words, word])));
+  for (const word of below) names.push(...(await commandsOf(help, [...words, word])));
   return names;
 }
 

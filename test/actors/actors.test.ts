@@ -1,4 +1,3 @@
-// @module-tag slow
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { OVERDUE_MAX } from '../../src/actors/deadline.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Hosts that keep the state of one name in different places.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Alarms that come in bursts, fail, and end their hosts.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';

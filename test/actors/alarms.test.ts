@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Alarms of hosts with default options, with and without a store.
 import { describe, expect, test } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Actors with a store under crashes, pauses, partitions without a quorum, and outages of the database.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';

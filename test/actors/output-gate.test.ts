@@ -1,4 +1,3 @@
-// @module-tag slow
 // Nothing leaves a method on state that the store has not confirmed.
 import { expect, test } from 'vitest';
 import { actors, memoryStore } from '../../src/actors/index.ts';

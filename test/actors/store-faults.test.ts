@@ -1,4 +1,3 @@
-// @module-tag slow
 // Hosts with default options whose store fails, or whose tokens another host has taken.
 import { describe, expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // `make sim-swarm SEEDS=2000 ARGS=--actors` runs the long sweep.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { actors, CallRefused } from '../../src/actors/index.ts';

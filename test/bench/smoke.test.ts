@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { report, setting } from '../../bench/report.ts';
 import { VERSUS } from '../../bench/versus/cases.ts';

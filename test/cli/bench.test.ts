@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { readFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';

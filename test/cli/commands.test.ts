@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The commands as people run them: child processes of dist/. `make test` builds it first.
 import { spawn } from 'node:child_process';

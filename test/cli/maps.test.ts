@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentClient } from '../../src/agent/client.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Every method reads its arguments before it returns: each call here is followed by their destruction.
 import { once } from 'node:events';

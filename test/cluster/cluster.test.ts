@@ -1,5 +1,3 @@
-// @module-tag slow
-
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { inspect } from 'node:util';
 import { Cluster, HearsayError } from 'hearsay';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
 

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, test } from 'vitest';
 import { Cluster } from '../../src/index.ts';
 import { LONG } from '../helpers/long.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 
 import { hostname } from 'node:os';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Links of requests on real sockets, which the engine's thread hands to the program's.
 import { readdirSync } from 'node:fs';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Layers that a program brings along (docs/layers.md): on sockets, in the simulator, and with mistakes.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { once } from 'node:events';
 import { Cluster } from 'hearsay';
 import { describe, expect, it, vi } from 'vitest';

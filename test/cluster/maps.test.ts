@@ -1,4 +1,3 @@
-// @module-tag slow
 // Replicated maps on real sockets.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { spawn } from 'node:child_process';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Round trips between real members, one of which is on a slow link.
 import { expect, it } from 'vitest';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, parseAddress } from '../../src/index.ts';

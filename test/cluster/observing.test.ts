@@ -1,4 +1,3 @@
-// @module-tag slow
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The typical mistakes of beginners, with real processes. Their output must be what the documents show.
 import { expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The build rewrites constants (scripts/constants.mjs). Most other tests run the sources.
 import { spawnSync } from 'node:child_process';

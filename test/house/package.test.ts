@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -6,14 +5,16 @@ import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { type Packed, pack } from '../../scripts/pack.ts';
 import { loadNative } from '../../src/kernels/native.ts';
-import { ROOT, readText } from '../helpers/files.ts';
+import { readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
 
 const scratch = suiteFolder();
 const app = join(scratch, 'app');
 /** The files that npm packed, and what an empty project contains after it has installed them. */
-let packed: { filename: string; files: { path: string; size: number }[] };
+let packed: Packed;
+let manifestAfterPacking: unknown;
 /**
  * What npm printed when it installed the tarball. It announces each script in a line that starts with `> `.
  */
@@ -36,12 +37,14 @@ function npm(cwd: string, ...args: string[]): string {
 const node = (...args: string[]): string => execFileSync(process.execPath, args, { cwd: app, encoding: 'utf8' }).trim();
 
 beforeAll(() => {
-  const output = npm(ROOT, 'pack', '--json', `--pack-destination=${scratch}`);
-  // Lifecycle scripts print before the JSON.
-  packed = JSON.parse(output.slice(output.indexOf('[\n')))[0];
+  packed = pack(scratch, (copy, run) => {
+    const result = run();
+    manifestAfterPacking = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'));
+    return result;
+  });
   mkdirSync(app);
   writeFileSync(join(app, 'package.json'), '{ "name": "app", "version": "1.0.0" }');
-  installOutput = npm(app, 'install', '--foreground-scripts', join(scratch, packed.filename));
+  installOutput = npm(app, 'install', '--foreground-scripts', packed.tarball);
 });
 
 describe('the npm package', () => {
@@ -100,7 +103,7 @@ describe('the npm package', () => {
     for (const name of ['preinstall', 'install', 'postinstall']) expect(manifest.scripts).not.toHaveProperty(name);
     expect(manifest.scripts).toHaveProperty('prepare');
     expect(readFileSync(join(app, 'node_modules/hearsay/package.json'), 'utf8')).not.toContain('"prepare"');
-    expect(JSON.parse(readText('package.json'))).toEqual(manifest);
+    expect(manifestAfterPacking).toEqual(manifest);
     expect(installOutput).toContain('added 1 package');
     expect(installOutput).not.toMatch(/^> /m);
     expect(readText('package.json')).toContain('"gypfile": false');

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The code in the documents for users compiles against the published types, and runs. The recipes run in
 // recipes.test.ts, and in `make interop` where they need other packages, as does the tutorial.

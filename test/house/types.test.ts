@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, test } from 'vitest';
 import { readText } from '../helpers/files.ts';

@@ -1,12 +1,13 @@
 // The packed package, installed from a registry on loopback by each package manager, as users do it. The
 // package has no dependencies, so nothing else is asked for.
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { pack } from '../../scripts/pack.ts';
 import { type Registry, startRegistry } from './registry.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -38,11 +39,7 @@ let tarball: string;
 const rows: string[] = [];
 
 beforeAll(async () => {
-  const output = execFileSync('npm', ['pack', '--json', `--pack-destination=${scratch}`], {
-    cwd: root,
-    encoding: 'utf8',
-  });
-  tarball = join(scratch, JSON.parse(output.slice(output.indexOf('[\n')))[0].filename);
+  ({ tarball } = pack(scratch));
   registry = await startRegistry(tarball, JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')));
   // These stand before the real compilers in PATH, and fail. So an installation that needs a compiler fails.
   mkdirSync(noCompilers);

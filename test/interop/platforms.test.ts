@@ -2,9 +2,10 @@
 // runs this in a network namespace that has only loopback, so the programs take their usual ports.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, copyFileSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, copyFileSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { pack } from '../../scripts/pack.ts';
 import { programsOf } from '../helpers/documents.ts';
 import { ROOT } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
@@ -48,11 +49,10 @@ function start([program, ...args]: readonly string[]) {
 }
 
 beforeAll(async () => {
-  execFileSync('npm', ['pack', '--silent', `--pack-destination=${folder}`], { cwd: ROOT });
+  const { tarball } = pack(folder);
   const installed = join(folder, 'node_modules', 'hearsay');
   mkdirSync(installed, { recursive: true });
-  const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz'));
-  execFileSync('tar', ['xzf', join(folder, tarball), '--strip-components=1', '-C', installed]);
+  execFileSync('tar', ['xzf', tarball, '--strip-components=1', '-C', installed]);
   writeFileSync(join(folder, 'package.json'), '{ "dependencies": { "hearsay": "*" } }');
   for (const [file, text] of Object.entries(programsOf('README.md'))) writeFileSync(join(folder, file), text);
   for (const file of ['keys.mjs', 'publish.mjs'])

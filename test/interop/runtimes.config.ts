@@ -17,6 +17,6 @@ export default defineConfig({
     isolate: false,
     setupFiles: ['test/helpers/setup.ts'],
     testTimeout: 120_000,
-    tags: [{ name: 'slow' }, { name: 'long' }, { name: 'sweep' }],
+    tags: [{ name: 'long' }, { name: 'sweep' }],
   },
 });

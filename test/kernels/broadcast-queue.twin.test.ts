@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { grownBroadcastQueueArena } from '../../src/kernels/arenas/broadcast-queue.ts';
 import type { BroadcastQueue } from '../../src/kernels/contract.ts';

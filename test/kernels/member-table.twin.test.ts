@@ -1,4 +1,3 @@
-// @module-tag slow
 // Generated operations run on the twin and on C++ side by side. After each operation the three arenas must be
 // equal byte for byte. HEARSAY_TWIN_OPS makes a run longer, HEARSAY_TWIN_SEED repeats one.
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Averaging and the size of the network (protocol §22), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';

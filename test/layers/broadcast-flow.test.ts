@@ -1,4 +1,3 @@
-// @module-tag slow
 // Flow control of broadcasts, and what their reports mean, in virtual time.
 import { describe, expect, it } from 'vitest';
 import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // What a member with the key can do to others with the messages of broadcasts: little, and never for free.
 import { describe, expect, it } from 'vitest';
 import { ASSEMBLIES_MAX, ASSEMBLY_BYTES_MAX, Assembly } from '../../src/layers/broadcast/assembly.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Broadcasts over computed trees, in virtual time.
 import { describe, expect, it } from 'vitest';
 import { HEADER, ROW } from '../../src/kernels/layout.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // One contract for ask() and send() on every route, in virtual time.
 import { describe, expect, it } from 'vitest';
 import { encodeMixed, parseMixed } from '../../src/cluster/leaf/request.ts';

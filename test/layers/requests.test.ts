@@ -1,4 +1,3 @@
-// @module-tag slow
 // Questions to many members (cluster.ask), and the change of keys that is built on them, in virtual time.
 import { describe, expect, it } from 'vitest';
 import { REPLY_BYTES_MAX, REQUESTS_UNANSWERED_MAX } from '../../src/layers/messages/answers.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The load test on real sockets, with few nodes.
 import { totalmem } from 'node:os';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';

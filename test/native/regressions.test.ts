@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag long
 // Runs fuzz targets of the kernels for a second, after the inputs that once found a bug
 // (native/test/regressions). The long run is `make fuzz-native`.
 import { spawnSync } from 'node:child_process';

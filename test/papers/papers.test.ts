@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Runs the experiments with small numbers, so that they keep working. `make papers` runs them in full size.
 import { readFileSync } from 'node:fs';

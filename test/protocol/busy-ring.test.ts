@@ -1,4 +1,3 @@
-// @module-tag slow
 // The fast profile (protocol §24) when members are slow, or many things happen at once.
 import { describe, expect, it } from 'vitest';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';

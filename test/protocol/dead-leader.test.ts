@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, it } from 'vitest';
 import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Delta push-pull in virtual time: what it costs, and that it loses nothing, whatever happens during an
 // exchange.
 import { describe, expect, test, vi } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/detector/accusation-checks.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // The fast profile (protocol §24) in simulated clusters: for which members it applies, how fast it is, and
 // that no healthy member is declared dead.
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Many members that join through one (protocol §24.5), in simulated clusters.
 import { describe, expect, it } from 'vitest';

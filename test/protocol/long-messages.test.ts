@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Messages of many MiB. No single turn may copy one of them, because that stops the engine.
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { describe, expect, it } from 'vitest';
 import type { GossipEngine } from '../../src/protocol/engine.ts';

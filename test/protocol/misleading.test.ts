@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Networks and processes that mislead a failure detector.
 import { expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/base/config.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { worstDetectionPeriods } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { validateConfig } from '../../src/protocol/base/config.ts';
 import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';

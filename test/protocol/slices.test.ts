@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Urgent updates in two hops, heartbeats, and suspicions with indirect probers (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';

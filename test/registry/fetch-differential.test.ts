@@ -1,4 +1,3 @@
-// @module-tag slow
 // The same generated calls go through the global fetch() and registry.fetch(). Server and caller must see the
 // same.
 import { createHash } from 'node:crypto';

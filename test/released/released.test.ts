@@ -1,4 +1,3 @@
-// @module-tag slow
 // The two promises to users of a release: their programs keep working, and their files open whole.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +9,7 @@ import { readHandoff } from '../../scripts/release/stored-actors.ts';
 import { readAgent } from '../../scripts/release/stored-agent.ts';
 import { readMap } from '../../scripts/release/stored-map.ts';
 import { PublicTypes } from '../../scripts/release/types.ts';
+import { createProgram } from '../../src/cli/program.ts';
 import { compile } from '../house/compile.ts';
 
 const FOLDER = join(ROOT, 'test', 'released');
@@ -20,7 +20,14 @@ let names: ReadonlySet<string>;
 let jsonFields: ReadonlySet<string>;
 beforeAll(async () => {
   types = new PublicTypes(ROOT);
-  names = new Set(await namesOf(ROOT));
+  const program = await createProgram(() => true);
+  const help = (words) => {
+    let text = '';
+    const command = words.reduce((parent, word) => parent.commands.find((one) => one.name() === word), program);
+    command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+    return text;
+  };
+  names = new Set(await namesOf(ROOT, help));
 });
 beforeAll(async () => {
   jsonFields = new Set(await jsonFieldsOf(ROOT, [...names]));
@@ -34,6 +41,16 @@ it('all releases are recorded, and a name that does not exist is missed', () => 
   expect(
     [`${stats} engine inboxFull`, `${stats} engine absent`, 'hearsay Absent'].map((path) => types.has(path)),
   ).toEqual([true, false, false]);
+});
+
+// Guarantee release-1
+it('programs that implement the interfaces of each release compile', () => {
+  const programs = RELEASES.flatMap((commit) => {
+    const file = join(FOLDER, commit, 'implementations.txt');
+    return existsSync(file) ? [[`${commit}.mts`, readFileSync(file, 'utf8')]] : [];
+  });
+  const options = { module: 'nodenext', target: 'esnext', skipLibCheck: true };
+  expect(compile('typescript', options, Object.fromEntries(programs))).toBe('');
 });
 
 describe.each(RELEASES)('release %s', (commit) => {
@@ -50,14 +67,6 @@ describe.each(RELEASES)('release %s', (commit) => {
   it('every command, flag, setting, route, warning, metric and documented make target is still there', () => {
     expect(linesOf('names.txt').filter((name) => !names.has(name))).toEqual([]);
   });
-
-  if (existsSync(pathOf('implementations.txt'))) {
-    // Guarantee release-1
-    it('a program that implements its interfaces compiles', () => {
-      const options = { module: 'nodenext', target: 'esnext', skipLibCheck: true };
-      expect(compile('typescript', options, { 'main.mts': read('implementations.txt') })).toBe('');
-    });
-  }
 
   // Guarantee release-2
   it('its map snapshot opens whole', async () => {

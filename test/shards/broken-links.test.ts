@@ -1,4 +1,3 @@
-// @module-tag slow
 // Links that a cut has broken without notice, while both sides stay members.
 import { expect, test } from 'vitest';
 import { Simulation } from '../../src/sim/simulation.ts';

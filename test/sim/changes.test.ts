@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Each change reaches every member once, and the ring repairs what is missed.
 import { describe, expect, it } from 'vitest';

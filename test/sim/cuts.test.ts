@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, it } from 'vitest';
 import { runCutTrial } from '../../src/sim/index.ts';
 import { LONG } from '../helpers/long.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Delta push-pull in simulated clusters: in the end all tables are equal, and both engines do exactly the
 // same.

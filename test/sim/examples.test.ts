@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Tests that users read: the example for node:test, and those in docs/simulation.md. (The example for vitest
 // is among this suite's own files.)

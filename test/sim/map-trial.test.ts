@@ -1,4 +1,3 @@
-// @module-tag slow
 // Trials of replicated maps. Everything in a trial is drawn from its seed. `make sim-swarm ARGS=--maps` runs
 // many.
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { ROW } from '../../src/kernels/layout.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';

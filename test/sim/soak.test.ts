@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, it } from 'vitest';
 import { Model } from '../../src/sim/soak/model.ts';

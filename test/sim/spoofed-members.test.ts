@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Thousands of spoofed members in a cluster of twelve, told by members that lie. Failure detection must stay
 // as fast as before, and new members can still join.

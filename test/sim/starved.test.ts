@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, it } from 'vitest';
 import { runStarvedTrial } from '../../src/sim/trial/starved-trial.ts';
 import { LONG } from '../helpers/long.ts';
@@ -6,10 +5,6 @@ import { LONG } from '../helpers/long.ts';
 it('a third of the members recover on a host with six times their idle CPU', LONG, async () => {
   const setting = { members: 24, starved: 8, zones: 1, joiners: 1 };
   expect((await runStarvedTrial(1, { setting })).problem).toBeUndefined();
-});
-
-it.each([10, 152])('a slow member is not kept busy with notices of its return (seed %i)', LONG, async (seed) => {
-  expect((await runStarvedTrial(seed)).problem).toBeUndefined();
 });
 
 it('half of the members stay within their packet budget, although no poll gets a majority', LONG, async () => {

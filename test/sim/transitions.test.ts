@@ -1,4 +1,3 @@
-// @module-tag slow
 // A row of the detector's state machines that no simulation takes is either untested or unreachable.
 import { expect, it } from 'vitest';
 import { RING_PROBE, STATE_MACHINES } from '../../src/protocol/detector/transitions.ts';

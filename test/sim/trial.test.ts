@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // Trials: small clusters drawn from a seed. The swarm runs thousands of them. This test runs some, and checks
 // that trials do what they promise.

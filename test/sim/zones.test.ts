@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, test } from 'vitest';
 import type { SimNode } from '../../src/sim/node/sim-node.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
 import { Simulation } from '../../src/sim/index.ts';

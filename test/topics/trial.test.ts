@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 import { expect, it } from 'vitest';
 import { runMessageTrial } from '../../src/sim/trial/message-trial.ts';

@@ -4,7 +4,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { pack, ROOT } from '../../../scripts/chaos/project.ts';
+import { ROOT } from '../../../scripts/chaos/project.ts';
+import { pack } from '../../../scripts/pack.ts';
 import { stopChild } from '../children.ts';
 
 export const run = promisify(execFile);
@@ -31,7 +32,7 @@ export class Project {
   async install(): Promise<void> {
     const installed = join(this.path, 'node_modules', 'hearsay');
     mkdirSync(installed, { recursive: true });
-    await run('tar', ['-xzf', pack(this.path), '-C', installed, '--strip-components=1']);
+    await run('tar', ['-xzf', pack(this.path).tarball, '-C', installed, '--strip-components=1']);
     writeFileSync(join(this.path, 'package.json'), JSON.stringify({ private: true, type: 'module' }));
     copyFileSync(join(installed, 'examples/grpc/resolver.ts'), join(this.path, 'resolver.ts'));
     // Copied once: a process that started during a later copy would load an empty file.

@@ -1,11 +1,11 @@
 // A user's project with the packed package. The suite has a network of its own, so programs run as the manual has them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { loadNative } from '../../../src/kernels/native.ts';
-import { ROOT, readText } from '../../helpers/files.ts';
+import { pack } from '../../../scripts/pack.ts';
+import { readText } from '../../helpers/files.ts';
 
 export const TOOLS = process.env['INTEROP_NODE_TOOLS'] as string;
 /** Only ends a test that hangs: a busy machine needs long. */
@@ -21,19 +21,13 @@ export class Project {
   /** Outside the repository, which Next.js would take for its root. The suite's own TMPDIR is in memory. */
   readonly path = mkdtempSync('/tmp/hearsay-project-');
 
-  /** Packs a copy, because packing rewrites package.json, which suites beside this one read. */
   constructor() {
-    const copy = join(this.path, 'source');
-    const { scripts: _, ...manifest } = JSON.parse(readText('package.json'));
-    for (const part of manifest.files.filter((one) => existsSync(join(ROOT, one))))
-      cpSync(join(ROOT, part), join(copy, part), { recursive: true });
-    cpSync(loadNative().path, join(copy, 'prebuilds/linux-x64-glibc.node'));
-    this.write({ 'source/package.json': JSON.stringify(manifest), 'package.json': '{}', 'package-lock.json': '{}' });
-    const tarball = execFileSync('npm', ['pack', '--silent', '--offline'], { cwd: copy, encoding: 'utf8' }).trim();
+    this.write({ 'package.json': '{}', 'package-lock.json': '{}' });
+    const { tarball } = pack(this.path);
     const installed = join(this.path, 'node_modules/hearsay');
     mkdirSync(installed, { recursive: true });
-    execFileSync('tar', ['xzf', join(copy, tarball), '--strip-components=1', '--no-same-owner', '-C', installed]);
-    rmSync(copy, { recursive: true });
+    execFileSync('tar', ['xzf', tarball, '--strip-components=1', '--no-same-owner', '-C', installed]);
+    rmSync(tarball);
   }
 
   write(files: Record<string, string>): void {

@@ -1,4 +1,3 @@
-// @module-tag slow
 // What counters, sets and registers cost after a long history.
 import { describe, expect, it, vi } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Maps that are closed, members that leave together, and zones that are lost.
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/util/prng.ts';

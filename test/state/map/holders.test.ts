@@ -1,4 +1,3 @@
-// @module-tag slow
 // Leaves and operators use maps that their member does not hold.
 import { expect, it } from 'vitest';
 import { encodeMixed, parseMixed } from '../../../src/cluster/leaf/request.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Maps of which one member, by a bug or on purpose, says something wrong about the writes of others.
 import { createHmac } from 'node:crypto';
 import { describe, expect, it } from 'vitest';

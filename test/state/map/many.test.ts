@@ -1,4 +1,3 @@
-// @module-tag slow
 // @module-tag long
 // The work of a member follows the maps that change, not those that are open.
 import { expect, it, vi } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag slow
 import { expect, it } from 'vitest';
 import { RegisterStore } from '../../../bench/state/register-store.ts';
 import { RangeDraft } from '../../../src/state/reconcile/range-message.ts';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // Every strategy makes any two stores equal, even if messages are lost, doubled or cut, and if the stores are
 // written meanwhile.
 import fc from 'fast-check';

@@ -1,4 +1,3 @@
-// @module-tag slow
 // What reconciliation must never do: lose a write whose writer survives, or bring back a deleted value.
 // Stores write, overwrite and delete a few keys. Most of their conversations break off. They remove
 // tombstones that everybody has seen, and some stores crash for good.

@@ -1,0 +1,151 @@
+// All checks, by tier and in the order in which they start. schedule.ts explains the fields.
+import { PURE_FOLDERS } from '../test-folders.ts';
+import { changedFiles, testsOf } from './changes.ts';
+import { ACTORS, CALLS, MAPS, MEMBERSHIP, MESSAGES } from './features.ts';
+import type { Check } from './schedule.ts';
+
+const LAST_RELEASE = '98bc2e88';
+
+/** Takes one of the kinds of `Check.load`, and the timeout in minutes. */
+function row(name: string, load: Check['load'], minutes: number, command = make(name), more?: Partial<Check>): Check {
+  return { name, load, timeoutMinutes: minutes, command, ...more };
+}
+
+function make(target: string, args?: string): string {
+  return `make ${target}${args ? ` ARGS='${args}'` : ''}`;
+}
+
+function suite(name: string, load: Check['load'], more?: Partial<Check>): Check {
+  return row(`interop-${name}`, load, 30, make('interop', name), more);
+}
+
+function onNode(major: number, command: string): string {
+  return `scripts/on-node.sh ${major} ${command}`;
+}
+
+function quoted(words: readonly string[]): string {
+  return words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
+}
+
+/** `make quick` */
+function commit(): Check[] {
+  const files = changedFiles();
+  const tests = testsOf(files);
+  // The other tests use hearsay as programs do: from dist/.
+  const build = tests.every((path) => PURE_FOLDERS.includes(path.split('/')[1] as string)) ? '' : 'make build; ';
+  const vitest = "node_modules/.bin/vitest run --reporter=minimal '--tags-filter=!long'";
+  return [
+    row('check', 'busy', 10, `node scripts/check.mjs ${quoted(files)}`),
+    row('tests', 'busy', 30, `${build}${vitest} test/tidy.test.ts ${quoted(tests)}`),
+  ];
+}
+
+/** These suites take minutes, and depend on other projects more than on a change. */
+const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
+
+/** `.ci/run` */
+function ci(): Check[] {
+  // Preparing these suites mostly compiles: earlier releases, and Go programs.
+  const compiled = 'upgrade actors-upgrade adapters consul memberlist mixed sockaddr';
+  const longestFirst = ['postgres', 'upgrade', 'adapters', 'mixed', 'memberlist', 'serf', 'attack', 'consul'];
+  const heavy = ['dashboard', 'node-tools'];
+  const except = (...suites: string[]): string => `--except ${[...RELEASE_SUITES, ...suites].join(' ')}`;
+  const prepared = { after: 'compile' };
+  return [
+    row('test', 'busy', 20),
+    row('install', 'busy', 20, make('interop', `--prepare ${except(compiled)}`)),
+
+    row('compile', 'computes', 40, make('interop', `--prepare ${compiled}`)),
+    // Node 24 needs a fifth less CPU time for these than Node 20.
+    row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
+    row('sanitizers-build', 'computes', 30, make('sanitizers', '--build')),
+    row('smoke', 'computes', 30),
+    row('diagrams', 'computes', 30),
+    row('reference', 'computes', 30, make('reference', '--check')),
+    // Benchmarks that no tier runs would break unnoticed.
+    row('tiny-fast', 'computes', 30, make('fast', '--nodes 20 --part targets')),
+    row('tiny-sim-speed', 'computes', 30, make('sim-speed', '--nodes 50 --seconds 1')),
+    row('tiny-founding', 'computes', 30, make('founding', '--members 12')),
+    row('tiny-maps', 'computes', 30, make('maps BENCH_SMOKE=1')),
+
+    row('chaos', 'timed', 30),
+    ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
+    row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), prepared),
+    ...longestFirst.map((name) => suite(name, 'waits', prepared)),
+
+    row('test-long-system', 'busy', 30, make('test-system TAGS=long')),
+    row('sanitizers', 'busy', 20),
+    ...heavy.map((name) => suite(name, 'busy', { after: 'test-long-system' })),
+    row('tiny-fast-sockets', 'busy', 10, make('fast-sockets', '--part rest --nodes 10')),
+    row('tiny-sockets', 'busy', 20, make('calls socket-io actors alarms many-maps BENCH_SMOKE=1')),
+    row('tiny-pubsub', 'busy', 10, make('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
+  ];
+}
+
+/** `make release-check`. The limits in real time come first, so that they fail early. */
+function release(): Check[] {
+  // .ci/run checks the manual, and `make search` may go on meanwhile.
+  const sources = ['.', ':!docs', ':!*.md', ':!scripts/checks', ':!test/sim/searched.json'];
+  const tests = { inputs: sources };
+  const product = { inputs: [...sources, ':!test'] };
+  const library = { inputs: [...product.inputs, ':!src/agent', ':!src/dashboard', ':!src/cli/operator'] };
+  const engine = { inputs: [...library.inputs, ':!src/actors', ':!src/socket-io', ':!src/metrics'] };
+  const onOtherNode = (major: number): string =>
+    `${onNode(major, make('-j2 test-pure test-system'))}; ${onNode(major, make('test-system TAGS=long'))}`;
+  return [
+    row('isolation', 'alone', 15, make('isolation'), engine),
+    row('watchers', 'alone', 15, make('watchers'), product),
+    row('racks-return-apart', 'alone', 15, make('chaos', '--only racks-return-apart'), engine),
+    row('services', 'alone', 15, make('services', '--instances 20'), engine),
+    row('shards', 'alone', 15, make('shards'), library),
+    row('detection', 'alone', 20, make('detection', '--gate --runs 3'), engine),
+
+    row('node-22-js', 'busy', 60, `export HEARSAY_BACKEND=js; ${onOtherNode(22)}`, tests),
+    row('node-24', 'busy', 60, onOtherNode(24), { ...tests, after: 'node-22-js' }),
+    row('sweeps-system', 'busy', 60, make('sweeps', '--project=!pure'), { ...tests, after: 'node-24' }),
+
+    row('searched-seeds', 'computes', 5, make('search', '--counts')),
+    row('sweeps-pure', 'computes', 120, make('sweeps', '--project=pure'), tests),
+    row('new-seeds', 'computes', 120, make('search', '--cpu-minutes 20 --no-record'), library),
+    row('sim-mixed', 'computes', 90, make(`sim-mixed BASE=${LAST_RELEASE} SEEDS=20`), library),
+    row('papers', 'computes', 90, make('papers'), engine),
+    row('changes', 'computes', 90, make('changes', '--members 1000'), engine),
+    row('overlay', 'computes', 90, make('overlay', '--nodes 1000'), engine),
+    row('shards-day', 'computes', 60, make('shards-day'), library),
+    row('zones', 'computes', 60, make('zones', '--members 100'), engine),
+    row('leaves', 'computes', 30, make('leaves', '--core 20 --leaves 500 --only simulated'), engine),
+    row('fuzz', 'computes', 60, make('fuzz', '--count 1000000'), product),
+    row('fuzz-native', 'computes', 60, make('fuzz-native', '--seconds 5'), { inputs: ['native', 'scripts/fuzz*'] }),
+    row('sim-diff', 'computes', 30, make('sim-diff BASE=HEAD SEEDS=1'), library),
+    row('coverage', 'computes', 30, make('coverage', 'test/wire/settled.test.ts'), tests),
+
+    // These suites share installations, so they run in turn.
+    ...[...RELEASE_SUITES, 'flags', 'restarts', 'settled'].map((name) => suite(name, 'timed', tests)),
+    row('platforms', 'timed', 45, make('platforms'), tests),
+    row('test-arm', 'timed', 20, make('test-arm'), tests),
+    row('kv-soak', 'timed', 10, make('kv-soak', '--minutes 1'), product),
+  ];
+}
+
+/** `make figures` */
+function figures(): Check[] {
+  const figure = (target: string, load: Check['load'], inputs: string[], args = '', table = target): Check =>
+    row(target, load, 60, make(target, `${args} --write`.trim()), { inputs, table });
+  return [
+    figure('calls', 'alone', CALLS),
+    figure('actors', 'alone', ACTORS),
+    figure('alarms', 'alone', ACTORS),
+    figure('isolation', 'alone', MESSAGES),
+    figure('socket-io', 'alone', [...MESSAGES, 'src/socket-io']),
+    figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/transport'], '', 'program'),
+    figure('detection', 'alone', [...MEMBERSHIP, 'src/loadtest', 'src/transport'], '--runs 3'),
+    figure('pubsub', 'alone', MESSAGES),
+    figure('services', 'alone', [...MEMBERSHIP, ...MAPS], '--instances 1000', 'founding-sockets'),
+    // Its table has the CPU time of the simulation.
+    figure('founding', 'alone', [...MEMBERSHIP, ...MAPS], '--members 1000'),
+    figure('changes', 'computes', [...MEMBERSHIP, ...MAPS], '--members 1000'),
+    figure('maps', 'computes', MAPS, '', 'maps-in-use'),
+  ];
+}
+
+export const TIERS = { commit, ci, release, figures };
